@@ -26,10 +26,10 @@ package struct FairQueue<Client: Hashable, Work> {
     package mutating func next() -> Work? {
         guard !order.isEmpty else { return nil }
         let client = order.removeFirst()
-        guard var own = waiting.removeValue(forKey: client) else { return nil }
-        let work = own.removeFirst()
-        if !own.isEmpty {
-            waiting[client] = own
+        guard var items = waiting.removeValue(forKey: client) else { return nil }
+        let work = items.removeFirst()
+        if !items.isEmpty {
+            waiting[client] = items
             order.append(client)
         }
         return work

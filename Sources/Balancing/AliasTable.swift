@@ -6,9 +6,9 @@ struct AliasTable: Sendable {
         /// The probability of the column's primary backend, as a fraction of 2^64.
         ///
         /// `.max` means always.
-        var own: UInt64
+        var threshold: UInt64
         /// The backend chosen above the threshold.
-        var other: UInt32
+        var alias: UInt32
     }
 
     private let columns: [Column]
@@ -23,14 +23,14 @@ struct AliasTable: Sendable {
         let count = weights.count
         // Each column has room for `total`; each backend fills `weight * count` of all columns.
         var amounts = weights.map { $0 * count }
-        var columns = weights.indices.map { Column(own: .max, other: UInt32($0)) }
-        var poor = weights.indices.filter { amounts[$0] < total }
-        var rich = weights.indices.filter { amounts[$0] >= total }
-        while let needy = poor.popLast(), let giver = rich.popLast() {
-            columns[needy].own = UInt64(total).dividingFullWidth((UInt64(amounts[needy]), 0)).quotient
-            columns[needy].other = UInt32(giver)
-            amounts[giver] -= total - amounts[needy]
-            if amounts[giver] < total { poor.append(giver) } else { rich.append(giver) }
+        var columns = weights.indices.map { Column(threshold: .max, alias: UInt32($0)) }
+        var underfull = weights.indices.filter { amounts[$0] < total }
+        var overfull = weights.indices.filter { amounts[$0] >= total }
+        while let small = underfull.popLast(), let large = overfull.popLast() {
+            columns[small].threshold = UInt64(total).dividingFullWidth((UInt64(amounts[small]), 0)).quotient
+            columns[small].alias = UInt32(large)
+            amounts[large] -= total - amounts[small]
+            if amounts[large] < total { underfull.append(large) } else { overfull.append(large) }
         }
         self.columns = columns
     }
@@ -41,6 +41,6 @@ struct AliasTable: Sendable {
     func draw(_ bits: UInt64) -> Int {
         let (column, fraction) = bits.multipliedFullWidth(by: UInt64(columns.count))
         let position = Int(truncatingIfNeeded: column)
-        return fraction <= columns[position].own ? position : Int(columns[position].other)
+        return fraction <= columns[position].threshold ? position : Int(columns[position].alias)
     }
 }

@@ -10,15 +10,15 @@ package struct BackupTiers {
 
     /// Splits a pool's backends, given in configured order.
     package init(_ backends: [PickTable.Backend]) {
-        let tier = backends.lazy.filter(\.isOpen).map(\.backup).min()
-        guard let tier, backends.contains(where: { $0.isOpen && $0.backup > tier }) else {
+        let tier = backends.lazy.filter(\.acceptsWork).map(\.backup).min()
+        guard let tier, backends.contains(where: { $0.acceptsWork && $0.backup > tier }) else {
             inUse = backends
             spares = nil
             return
         }
         inUse = backends.map { backend in
             var backend = backend
-            if backend.isOpen, backend.backup > tier {
+            if backend.acceptsWork, backend.backup > tier {
                 backend.isUsable = false
                 backend.keepsSessions = true
             }

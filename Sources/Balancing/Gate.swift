@@ -15,7 +15,7 @@ struct BackendSlot: @unchecked Sendable {
     init(_ backend: PickTable.Backend, weight: Float) {
         counter = backend.load.counter.address
         reciprocalWeight = 1 / weight
-        limit = backend.isOpen ? Int32(clamping: backend.maxConnections ?? .max) : 0
+        limit = backend.acceptsWork ? Int32(clamping: backend.maxConnections ?? .max) : 0
     }
 
     var inFlight: Int { counter.pointee.load(ordering: .relaxed) }

@@ -6,7 +6,7 @@ import Synchronization
 /// Sendable because the pointers never change and point to atomics.
 struct BackendSlotBlock: @unchecked Sendable {
     /// The counter that lanes without a backend point at.
-    private static let nobody = PaddedCounter(repeating: 0)
+    private static let unusedCounter = PaddedCounter(repeating: 0)
 
     private typealias Counter = UnsafeMutablePointer<Atomic<Int>>
 
@@ -18,18 +18,18 @@ struct BackendSlotBlock: @unchecked Sendable {
     /// Creates a block from up to eight slots and their configured indices.
     ///
     /// Nil leaves a lane unused.
-    init(_ gates: [BackendSlot?], configured: [Int]) {
-        func counter(_ lane: Int) -> Counter {
-            lane < gates.count ? gates[lane]?.counter ?? Self.nobody.address : Self.nobody.address
+    init(_ slots: [BackendSlot?], configured: [Int]) {
+        func counter(_ connectionPool: Int) -> Counter {
+            connectionPool < slots.count ? slots[connectionPool]?.counter ?? Self.unusedCounter.address : Self.unusedCounter.address
         }
         counters = (
             counter(0), counter(1), counter(2), counter(3), counter(4), counter(5), counter(6), counter(7)
         )
-        for (lane, gate) in gates.enumerated() {
-            guard let gate else { continue }
-            reciprocalWeights[lane] = gate.reciprocalWeight
-            limits[lane] = gate.limit
-            indices[lane] = UInt32(configured[lane])
+        for (connectionPool, slot) in slots.enumerated() {
+            guard let slot else { continue }
+            reciprocalWeights[connectionPool] = slot.reciprocalWeight
+            limits[connectionPool] = slot.limit
+            indices[connectionPool] = UInt32(configured[connectionPool])
         }
     }
 

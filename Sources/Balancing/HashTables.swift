@@ -19,7 +19,7 @@ struct HashTables: Sendable {
 
     /// Builds the tables for `algorithm`, reusing `previous` if names and weights are unchanged.
     init(_ algorithm: BalancingAlgorithm, _ backends: [PickTable.Backend], previous: HashTables?) {
-        guard algorithm.goesByKey else {
+        guard algorithm.isHashBased else {
             (mapping, roster, rankIndices, rankHashes) = (.nothing, nil, [], [])
             return
         }

@@ -10,7 +10,7 @@ struct MaglevTable: Sendable {
     /// The minimum average number of slots per backend.
     ///
     /// With fewer, single slots would distort the shares.
-    private static let slotsOfMean = 16
+    private static let slotsPerBackendMin = 16
     private static let offsetSeed: UInt64 = 1
     private static let skipSeed: UInt64 = 2
 
@@ -25,10 +25,10 @@ struct MaglevTable: Sendable {
             ranks = []
             return
         }
-        let wanted = roster.entries.count * Self.slotsOfMean
+        let wanted = roster.entries.count * Self.slotsPerBackendMin
         let size = Self.sizes.first { $0 >= wanted } ?? Self.sizes[Self.sizes.count - 1]
         // Each backend's position in its permutation, and the step to the next one.
-        var places = roster.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
+        var offsets = roster.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
         let skips = roster.entries.map { Int(XXH64.hash($0.name, seed: Self.skipSeed) % UInt64(size - 1)) + 1 }
         // A backend has a turn whenever its weights so far reach the next multiple of the heaviest one.
         var credits = [Int](repeating: 0, count: roster.entries.count)
@@ -39,11 +39,11 @@ struct MaglevTable: Sendable {
                 credits[rank] += roster.entries[rank].weight
                 guard credits[rank] >= heaviest else { continue }
                 credits[rank] -= heaviest
-                while owners[places[rank]] != .max {
-                    places[rank] += skips[rank]
-                    if places[rank] >= size { places[rank] -= size }
+                while owners[offsets[rank]] != .max {
+                    offsets[rank] += skips[rank]
+                    if offsets[rank] >= size { offsets[rank] -= size }
                 }
-                owners[places[rank]] = UInt32(rank)
+                owners[offsets[rank]] = UInt32(rank)
                 free -= 1
             }
         }

@@ -51,14 +51,14 @@ extension PickTable {
             var bestScore = Float.infinity
             for (place, name) in names.enumerated() {
                 let index = index(place)
-                guard gates.indices.contains(index), !tried.contains(index) else { continue }
-                let gate = gates[index]
-                guard gate.inFlight < Int(limit(index)) else { continue }
+                guard slots.indices.contains(index), !tried.contains(index) else { continue }
+                let slot = slots[index]
+                guard slot.inFlight < Int(limit(index)) else { continue }
                 let score = RendezvousTable.score(key.number(name), reciprocalWeight: reciprocalWeights[index])
                 if score < bestScore { (best, bestScore) = (index, score) }
             }
             guard let best else { return exhausted(tried: tried) }
-            if gates[best].tryAcquire(limit: limit(best)) { return .backend(best) }
+            if slots[best].tryAcquire(limit: limit(best)) { return .backend(best) }
         }
     }
 }

@@ -8,10 +8,10 @@ extension PickTable {
     @inline(__always)
     func acquire(inFar isFar: Bool, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         switch (algorithm, isFar) {
-        case (.roundRobin, false): acquireInTurn(from: near, random: &random, tried: tried)
-        case (.roundRobin, true): acquireInTurn(from: far, random: &random, tried: tried)
-        case (.random, false): acquireBetterOfTwo(from: near, random: &random, tried: tried)
-        case (.random, true): acquireBetterOfTwo(from: far, random: &random, tried: tried)
+        case (.roundRobin, false): acquireRoundRobin(from: near, random: &random, tried: tried)
+        case (.roundRobin, true): acquireRoundRobin(from: far, random: &random, tried: tried)
+        case (.random, false): acquireBestOfTwo(from: near, random: &random, tried: tried)
+        case (.random, true): acquireBestOfTwo(from: far, random: &random, tried: tried)
         case (_, false):
             acquireIdle(from: near, random: &random, tried: tried)
                 ?? acquireLeastLoaded(from: near, random: &random, tried: tried)
@@ -28,9 +28,9 @@ extension PickTable {
     /// others. With cluster targets, ``TieBreaker`` serves the same purpose.
     @inline(__always)
     private func acquireIdle(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        guard let table = tier.draw, !table.isEmpty, reader?.isCoordinated != true else { return nil }
+        guard let table = tier.aliasTable, !table.isEmpty, reader?.isCoordinated != true else { return nil }
         let position = table.draw(random.next())
-        guard tier.usable.gates[position].inFlight == 0 else { return nil }
+        guard tier.usable.slots[position].inFlight == 0 else { return nil }
         let index = tier.usable.index(position)
         return tryAcquire(index, tried: tried) ? index : nil
     }
@@ -39,7 +39,7 @@ extension PickTable {
     ///
     /// The turns of a backend that cannot take the request are skipped; the others keep theirs.
     @inline(__always)
-    private func acquireInTurn(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireRoundRobin(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         guard let turns = tier.schedule?.turns, !turns.isEmpty else { return nil }
         for _ in 0..<Self.attemptsMax {
             let turn = cursor.next(tier.isFar ? .far : .near) % UInt64(turns.count)
@@ -56,8 +56,8 @@ extension PickTable {
     /// choose a light one. With a ``TargetBoard`` the loads are those of all nodes, as far as known. Two random draws differ from
     /// node to node, so outdated counts do not send all nodes to the same backend.
     @inline(__always)
-    private func acquireBetterOfTwo(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        guard let table = tier.draw, !table.isEmpty else { return nil }
+    private func acquireBestOfTwo(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+        guard let table = tier.aliasTable, !table.isEmpty else { return nil }
         for _ in 0..<Self.attemptsMax {
             let first = table.draw(random.next())
             let second = drawOther(than: first, among: tier.usable.count, from: table, random: &random)
@@ -79,11 +79,11 @@ extension PickTable {
     ) -> Int? {
         if board.isCoordinated, algorithm == .leastConnections {
             while let index = targets.least(inFar: tier.isFar, board: board, random: &random, tried: tried) {
-                if gates[index].tryAcquire(limit: limit(index)) { return index }
+                if slots[index].tryAcquire(limit: limit(index)) { return index }
             }
         }
         if tier.usable.hasLimits { return acquireWithinLimits(from: tier, random: &random, tried: tried) }
-        return acquireByOwnCounts(from: tier, random: &random, tried: tried)
+        return acquireByLocalCounts(from: tier, random: &random, tried: tried)
     }
 
     /// Weighted least connections, by the cluster's targets or by the node's own counts.
@@ -91,18 +91,18 @@ extension PickTable {
     /// The other algorithms of this file fall back to it when their own candidates run out, since it sees every backend.
     @inline(__always)
     private func acquireLeastLoaded(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
-        guard let reader else { return acquireByOwnCounts(from: tier, random: &random, tried: tried) }
+        guard let reader else { return acquireByLocalCounts(from: tier, random: &random, tried: tried) }
         return acquireByTarget(reader, from: tier, random: &random, tried: tried)
     }
 
     /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
     @inline(__always)
-    private func acquireByOwnCounts(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireByLocalCounts(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         // Another event loop may take a backend's last free slot between the scan and the acquire. The next scan then
         // sees the new count.
         while let position = tier.usable.leastLoaded(random: &random, tried: tried) {
-            let gate = tier.usable.gates[position]
-            if gate.tryAcquire(limit: gate.limit) { return tier.usable.index(position) }
+            let slot = tier.usable.slots[position]
+            if slot.tryAcquire(limit: slot.limit) { return tier.usable.index(position) }
         }
         return nil
     }
@@ -113,11 +113,11 @@ extension PickTable {
     private func acquireWithinLimits(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         while true {
             var (least, chosen, ties) = (Float.infinity, -1, 1)
-            for position in tier.usable.gates.indices {
-                let (gate, index) = (tier.usable.gates[position], tier.usable.index(position))
-                let inFlight = gate.inFlight
+            for position in tier.usable.slots.indices {
+                let (slot, index) = (tier.usable.slots[position], tier.usable.index(position))
+                let inFlight = slot.inFlight
                 guard inFlight < Int(limit(index)), !tried.contains(index) else { continue }
-                let score = Float(inFlight &+ 1) * gate.reciprocalWeight
+                let score = Float(inFlight &+ 1) * slot.reciprocalWeight
                 if score < least {
                     (least, chosen, ties) = (score, index, 1)
                 } else if score == least {
@@ -126,7 +126,7 @@ extension PickTable {
                 }
             }
             if chosen < 0 { return nil }
-            if gates[chosen].tryAcquire(limit: limit(chosen)) { return chosen }
+            if slots[chosen].tryAcquire(limit: limit(chosen)) { return chosen }
         }
     }
 
@@ -151,7 +151,7 @@ extension PickTable {
     }
 
     private func isLessLoaded(_ second: Int, than first: Int, in usable: UsableBackends) -> Bool {
-        let (one, two) = (usable.gates[first], usable.gates[second])
+        let (one, two) = (usable.slots[first], usable.slots[second])
         var (inOne, inTwo) = (Float(one.inFlight), Float(two.inFlight))
         if let reader, reader.isCoordinated {
             inOne += reader.remaining(usable.index(first))

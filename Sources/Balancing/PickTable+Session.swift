@@ -1,17 +1,17 @@
 /// Picks for sticky sessions.
 extension PickTable {
     /// Whether a backend accepts new work, as opposed to only its existing sessions.
-    package func takesNewWork(_ index: Int) -> Bool { gates[index].limit > 0 }
+    package func takesNewWork(_ index: Int) -> Bool { slots[index].limit > 0 }
 
     /// Acquires a sticky session's backend, unless it was already tried or is unavailable.
     ///
     /// A backend that accepts no new work may still serve its sessions, up to `max_connections`. On success the caller
     /// must call ``release(_:)`` once.
     package func acquire(session index: Int, tried: TriedIndices = TriedIndices()) -> Bool {
-        guard gates.indices.contains(index), !tried.contains(index) else { return false }
-        if gates[index].limit > 0 { return tryAcquire(index, tried: tried) }
+        guard slots.indices.contains(index), !tried.contains(index) else { return false }
+        if slots[index].limit > 0 { return tryAcquire(index, tried: tried) }
         guard sessionLimits.indices.contains(index), sessionLimits[index] > 0 else { return false }
-        return gates[index].tryAcquire(limit: min(sessionLimits[index], reader?.limit(index) ?? .max))
+        return slots[index].tryAcquire(limit: min(sessionLimits[index], reader?.limit(index) ?? .max))
     }
 
     /// Picks a backend by weighted rendezvous hashing in O(count), regardless of the pool's algorithm.

@@ -61,7 +61,7 @@ package final class PickTable: Sendable {
         /// The weight multiplied by ``share``.
         package var effectiveWeight: Float { Float(weight) * min(1, max(0.01, share)) }
 
-        var isOpen: Bool { isUsable && weight > 0 }
+        var acceptsWork: Bool { isUsable && weight > 0 }
     }
 
     /// The greatest weight; it limits the sum of weights, and so the memory of a schedule.
@@ -74,7 +74,7 @@ package final class PickTable: Sendable {
     package let board: SharedTargets?
 
     /// All backends in configured order; unusable ones have a limit of 0.
-    let gates: [BackendSlot]
+    let slots: [BackendSlot]
     /// Each backend's reciprocal weight, ignoring ``Backend/share`` so that keys are not remapped temporarily.
     let reciprocalWeights: [Float]
     /// The in-flight limit of each backend that serves only existing sessions.
@@ -123,20 +123,20 @@ package final class PickTable: Sendable {
         self.cursor = cursor ?? previous?.cursor ?? RoundRobinCursor()
         self.board = board
         loads = backends.map(\.load)
-        let gates = backends.map { BackendSlot($0, weight: algorithm.goesByKey ? Float($0.weight) : $0.effectiveWeight) }
-        self.gates = gates
+        let slots = backends.map { BackendSlot($0, weight: algorithm.isHashBased ? Float($0.weight) : $0.effectiveWeight) }
+        self.slots = slots
         reciprocalWeights = backends.map { 1 / Float($0.weight) }
         let keepsSessions = backends.contains { $0.keepsSessions }
         sessionLimits =
             keepsSessions
             ? backends.map { $0.keepsSessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
-        let isNear = backends.map { algorithm.goesByKey || $0.isNear }
-        near = ZoneTier(isFar: false, algorithm, backends, gates: gates, isIncluded: isNear, previous: previous?.near)
-        far = ZoneTier(isFar: true, algorithm, backends, gates: gates, isIncluded: isNear.map(!), previous: previous?.far)
+        let isNear = backends.map { algorithm.isHashBased || $0.isNear }
+        near = ZoneTier(isFar: false, algorithm, backends, slots: slots, isIncluded: isNear, previous: previous?.near)
+        far = ZoneTier(isFar: true, algorithm, backends, slots: slots, isIncluded: isNear.map(!), previous: previous?.far)
         hasFar = far.usable.count > 0
         plan = ZonePlan(backends)
         tables = HashTables(algorithm, backends, previous: previous?.tables)
-        targets = TargetBlocks(gates: gates, board: algorithm == .leastConnections ? board : nil)
+        targets = TargetBlocks(slots: slots, board: algorithm == .leastConnections ? board : nil)
         reader = board?.reader
         spare = spares.map { spares in
             let tiers = BackupTiers(spares)
@@ -149,7 +149,7 @@ package final class PickTable: Sendable {
         }
     }
 
-    package var count: Int { gates.count }
+    package var count: Int { slots.count }
 
     /// How many backends may take new work.
     package var usableCount: Int { near.usable.count + far.usable.count }
@@ -193,7 +193,7 @@ package final class PickTable: Sendable {
     /// A backend's current in-flight count.
     ///
     /// Faster than ``load(_:)`` with thousands of backends, because the counter pointers are contiguous.
-    package func inFlight(_ index: Int) -> Int { gates[index].inFlight }
+    package func inFlight(_ index: Int) -> Int { slots[index].inFlight }
 
     /// The in-flight counter of the backend at a configured index.
     package func load(_ index: Int) -> BackendLoad {
@@ -202,23 +202,23 @@ package final class PickTable: Sendable {
 
     /// This node's current in-flight limit for a backend.
     func limit(_ index: Int) -> Int32 {
-        let limit = gates[index].limit
+        let limit = slots[index].limit
         guard let reader, limit != .max else { return limit }
         return min(limit, reader.limit(index))
     }
 
     /// Increments a backend's in-flight count unless it was tried, is unusable or is full.
     func tryAcquire(_ index: Int, tried: TriedIndices) -> Bool {
-        !tried.contains(index) && gates[index].tryAcquire(limit: limit(index))
+        !tried.contains(index) && slots[index].tryAcquire(limit: limit(index))
     }
 
     /// Whether an untried backend accepts new work, even if it is currently full.
-    package func hasOther(than tried: TriedIndices) -> Bool {
-        hasOtherInUse(than: tried) || spare?.hasOther(than: tried) ?? false
+    package func hasUntried(than tried: TriedIndices) -> Bool {
+        hasOtherInUse(than: tried) || spare?.hasUntried(than: tried) ?? false
     }
 
     private func hasOtherInUse(than tried: TriedIndices) -> Bool {
-        usableCount > tried.count || near.usable.hasOther(than: tried) || far.usable.hasOther(than: tried)
+        usableCount > tried.count || near.usable.hasUntried(than: tried) || far.usable.hasUntried(than: tried)
     }
 
     /// The reason why no backend was picked.

@@ -12,11 +12,11 @@ struct RendezvousTable: Sendable {
     /// The highest hash wins within a group, so logarithms are needed only between groups.
     private struct WeightGroup: Sendable {
         /// The group's positions in `names`.
-        var places: Range<Int>
+        var positions: Range<Int>
         var reciprocalWeight: Float
     }
 
-    private let classes: [WeightGroup]
+    private let groups: [WeightGroup]
     private let names: [UInt64]
     /// The backends' ranks, by position in `names`.
     private let ranks: [UInt32]
@@ -27,15 +27,15 @@ struct RendezvousTable: Sendable {
         let order = weights.indices.sorted { (weights[$0], $0) < (weights[$1], $1) }
         self.ranks = order.map { UInt32($0) }
         self.names = order.map { names[$0] }
-        var classes: [WeightGroup] = []
-        for (place, rank) in order.enumerated() {
-            if place > 0, weights[order[place - 1]] == weights[rank] {
-                classes[classes.count - 1].places = classes[classes.count - 1].places.lowerBound..<place + 1
+        var groups: [WeightGroup] = []
+        for (position, rank) in order.enumerated() {
+            if position > 0, weights[order[position - 1]] == weights[rank] {
+                groups[groups.count - 1].positions = groups[groups.count - 1].positions.lowerBound..<position + 1
             } else {
-                classes.append(WeightGroup(places: place..<place + 1, reciprocalWeight: 1 / Float(weights[rank])))
+                groups.append(WeightGroup(positions: position..<position + 1, reciprocalWeight: 1 / Float(weights[rank])))
             }
         }
-        self.classes = classes
+        self.groups = groups
     }
 
     /// The rank of the backend that a key belongs to; nil where there is none.
@@ -43,12 +43,12 @@ struct RendezvousTable: Sendable {
         var best: Int?
         var bestScore = Float.infinity
         self.names.withUnsafeBufferPointer { names in
-            for group in self.classes {
+            for group in self.groups {
                 var greatest: UInt64 = 0
-                var winner = group.places.lowerBound
-                for place in group.places {
-                    let number = key.number(names[place])
-                    if number > greatest { (greatest, winner) = (number, place) }
+                var winner = group.positions.lowerBound
+                for position in group.positions {
+                    let number = key.number(names[position])
+                    if number > greatest { (greatest, winner) = (number, position) }
                 }
                 let score = Self.score(greatest, reciprocalWeight: group.reciprocalWeight)
                 if score < bestScore { (best, bestScore) = (winner, score) }

@@ -38,7 +38,7 @@ private struct Builder {
     let total: Int
     let slack: Int
     /// The number of turns that each backend has had.
-    var had: [Int]
+    var turnsTaken: [Int]
     /// For each turn the head of a linked list of the backends released then; each backend is in one list at most.
     var released: [Int]
     var nextReleased: [Int]
@@ -49,7 +49,7 @@ private struct Builder {
         self.weights = weights
         total = weights.reduce(0, +)
         slack = 2 * weights.count - 2
-        had = Array(repeating: 0, count: weights.count)
+        turnsTaken = Array(repeating: 0, count: weights.count)
         released = Array(repeating: -1, count: total)
         nextReleased = Array(repeating: -1, count: weights.count)
         heap.reserveCapacity(weights.count)
@@ -69,15 +69,15 @@ private struct Builder {
             // By the theorem at least one backend is always released.
             let chosen = popEarliest()
             turns.append(UInt32(chosen))
-            had[chosen] += 1
-            if had[chosen] < weights[chosen] { release(chosen, from: turn + 1) }
+            turnsTaken[chosen] += 1
+            if turnsTaken[chosen] < weights[chosen] { release(chosen, from: turn + 1) }
         }
         return turns
     }
 
     /// Adds `position` to the list of the turn at which its next turn is released, or to that of `earliest` if that has passed.
     private mutating func release(_ position: Int, from earliest: Int) {
-        let numerator = (had[position] * slack + 1) * total
+        let numerator = (turnsTaken[position] * slack + 1) * total
         let denominator = weights[position] * slack
         let turn = max(earliest, (numerator + denominator - 1) / denominator - 1)
         nextReleased[position] = released[turn]
@@ -88,8 +88,8 @@ private struct Builder {
     ///
     /// Ties go to the lower index.
     private func isEarlier(_ first: Int, _ second: Int) -> Bool {
-        let left = ((had[first] + 1) * slack - 1) * weights[second]
-        let right = ((had[second] + 1) * slack - 1) * weights[first]
+        let left = ((turnsTaken[first] + 1) * slack - 1) * weights[second]
+        let right = ((turnsTaken[second] + 1) * slack - 1) * weights[first]
         return left == right ? first < second : left < right
     }
 

@@ -12,7 +12,7 @@ struct ZoneTier: Sendable {
     /// The round-robin schedule over the usable backends.
     let schedule: RoundRobinSchedule?
     /// The weighted sampler over the usable backends, for random and for least connections with unequal weights.
-    let draw: AliasTable?
+    let aliasTable: AliasTable?
     private let weights: [Int]
 
     /// Packs a tier's usable backends, and builds what `algorithm` needs or takes it from `previous` where weights are
@@ -21,24 +21,24 @@ struct ZoneTier: Sendable {
         isFar: Bool,
         _ algorithm: BalancingAlgorithm,
         _ backends: [PickTable.Backend],
-        gates: [BackendSlot],
+        slots: [BackendSlot],
         isIncluded: [Bool],
         previous: ZoneTier?
     ) {
         self.isFar = isFar
-        let chosen = backends.indices.filter { isIncluded[$0] && backends[$0].isOpen }
-        usable = UsableBackends(gates, chosen: chosen)
-        weights = Self.wholeWeights(backends, chosen)
+        let chosen = backends.indices.filter { isIncluded[$0] && backends[$0].acceptsWork }
+        usable = UsableBackends(slots, chosen: chosen)
+        weights = Self.integerWeights(backends, chosen)
         let kept = previous?.weights == weights ? previous : nil
         schedule = algorithm == .roundRobin ? kept?.schedule ?? RoundRobinSchedule(weights: weights) : nil
         let isDrawn = algorithm == .random || algorithm == .leastConnections && weights.min() != weights.max()
-        draw = isDrawn ? kept?.draw ?? AliasTable(weights: weights) : nil
+        aliasTable = isDrawn ? kept?.aliasTable ?? AliasTable(weights: weights) : nil
     }
 
     /// The effective weights as integers of at least 1.
     ///
     /// If any weight is scaled down, the unit is 1/64, or coarser where needed to bound the schedule's length.
-    private static func wholeWeights(_ backends: [PickTable.Backend], _ chosen: [Int]) -> [Int] {
+    private static func integerWeights(_ backends: [PickTable.Backend], _ chosen: [Int]) -> [Int] {
         let weights = chosen.map { backends[$0].weight }
         guard chosen.contains(where: { backends[$0].share < 1 }) else { return weights }
         let sum = weights.reduce(0, +)

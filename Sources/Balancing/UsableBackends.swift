@@ -5,10 +5,10 @@ struct UsableBackends: Sendable {
     /// Up to this many backends, a scan costs hardly more than looking at random ones first.
     private static let scanMax = 64
     /// The number of random backends that are examined for an idle one before a scan.
-    private static let looks = 4
+    private static let sampleCount = 4
 
     /// One slot per backend, for scalar access.
-    let gates: [BackendSlot]
+    let slots: [BackendSlot]
     let indices: [UInt32]
     private let blocks: [BackendSlotBlock]
     let hasLimits: Bool
@@ -17,25 +17,25 @@ struct UsableBackends: Sendable {
 
     /// Packs the backends at the `chosen` configured indices.
     init(_ all: [BackendSlot], chosen: [Int]) {
-        let gates = chosen.map { all[$0] }
-        self.gates = gates
+        let slots = chosen.map { all[$0] }
+        self.slots = slots
         indices = chosen.map { UInt32($0) }
-        floor = gates.map(\.reciprocalWeight).min() ?? 0
-        hasLimits = gates.contains { $0.limit != .max }
+        floor = slots.map(\.reciprocalWeight).min() ?? 0
+        hasLimits = slots.contains { $0.limit != .max }
         blocks = stride(from: 0, to: chosen.count, by: 8).map { start in
             let range = start..<min(start + 8, chosen.count)
-            return BackendSlotBlock(Array(gates[range]), configured: Array(chosen[range]))
+            return BackendSlotBlock(Array(slots[range]), configured: Array(chosen[range]))
         }
     }
 
-    var count: Int { gates.count }
+    var count: Int { slots.count }
 
     /// The configured index of the usable backend at `position`.
     func index(_ position: Int) -> Int {
         Int(indices[position])
     }
 
-    func hasOther(than tried: TriedIndices) -> Bool {
+    func hasUntried(than tried: TriedIndices) -> Bool {
         indices.contains { !tried.contains(Int($0)) }
     }
 
@@ -48,28 +48,28 @@ struct UsableBackends: Sendable {
     /// scanned again.
     func leastLoaded(random: inout FastGenerator, tried: TriedIndices) -> Int? {
         if count > Self.scanMax {
-            for _ in 0..<Self.looks {
+            for _ in 0..<Self.sampleCount {
                 let position = random.below(count)
                 if score(position, tried: tried) == floor { return position }
             }
         }
-        let (least, laneTies, first) = survey(tried: tried)
+        let (least, connectionPoolTies, first) = scanLanes(tried: tried)
         let score = least.min()
         guard score < .infinity else { return nil }
-        let ties = laneTies.replacing(with: 0, where: least .!= score)
+        let ties = connectionPoolTies.replacing(with: 0, where: least .!= score)
         let total = Int(ties.wrappedSum())
         var chosen = total == 1 ? 0 : random.below(total)
-        var lane = 0
-        while chosen >= Int(ties[lane]) {
-            chosen -= Int(ties[lane])
-            lane += 1
+        var connectionPool = 0
+        while chosen >= Int(ties[connectionPool]) {
+            chosen -= Int(ties[connectionPool])
+            connectionPool += 1
         }
-        let position = Int(first[lane]) * 8 + lane
+        let position = Int(first[connectionPool]) * 8 + connectionPool
         return chosen == 0 ? position : occurrence(chosen, of: score, after: position, tried: tried)
     }
 
     /// For each lane its least score, how often that occurs, and in which block first.
-    private func survey(tried: TriedIndices) -> (least: SIMD8<Float>, ties: SIMD8<Int32>, first: SIMD8<Int32>) {
+    private func scanLanes(tried: TriedIndices) -> (least: SIMD8<Float>, ties: SIMD8<Int32>, first: SIMD8<Int32>) {
         blocks.withUnsafeBufferPointer { blocks in
             // Local to the closure, so that the compiler can keep them in registers.
             var least = SIMD8<Float>(repeating: .infinity)
@@ -93,7 +93,7 @@ struct UsableBackends: Sendable {
     private func occurrence(_ number: Int, of score: Float, after position: Int, tried: TriedIndices) -> Int {
         var left = number
         var found = position
-        for next in stride(from: position + 8, to: gates.count, by: 8) where left > 0 {
+        for next in stride(from: position + 8, to: slots.count, by: 8) where left > 0 {
             guard self.score(next, tried: tried) == score else { continue }
             found = next
             left -= 1
@@ -103,9 +103,9 @@ struct UsableBackends: Sendable {
 
     /// The score of one backend, equal to its block's.
     private func score(_ position: Int, tried: TriedIndices) -> Float {
-        let gate = gates[position]
-        let inFlight = gate.inFlight
-        guard gate.admits(inFlight), tried.isEmpty || !tried.contains(index(position)) else { return .infinity }
-        return Float(inFlight &+ 1) * gate.reciprocalWeight
+        let slot = slots[position]
+        let inFlight = slot.inFlight
+        guard slot.admits(inFlight), tried.isEmpty || !tried.contains(index(position)) else { return .infinity }
+        return Float(inFlight &+ 1) * slot.reciprocalWeight
     }
 }

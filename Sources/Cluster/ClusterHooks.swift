@@ -10,9 +10,9 @@ package struct ClusterHooks: Sendable {
     /// Called with another member's partial load report and its monotonic arrival time.
     package var onLoad: @Sendable (MemberIdentity, LoadReport, Duration) -> Void = { _, _, _ in }
     /// Called with another member's health reports, which cover only some of its backends.
-    package var onOpinions: @Sendable (MemberIdentity, [HealthReport]) -> Void = { _, _ in }
+    package var onHealthReports: @Sendable (MemberIdentity, [HealthReport]) -> Void = { _, _ in }
     /// Called when a member dies, leaves or restarts, which invalidates its load and health reports.
-    package var onGone: @Sendable (MemberIdentity) -> Void = { _ in }
+    package var onMemberGone: @Sendable (MemberIdentity) -> Void = { _ in }
     /// The cluster's state was fetched for the first time, or there is no other member to fetch it from.
     package var onJoined: @Sendable () -> Void = {}
     /// Called when no member responds.
@@ -24,9 +24,9 @@ package struct ClusterHooks: Sendable {
     /// Returns this node's own DNS result for a backend name, if any.
     ///
     /// Results obtained from peers are excluded.
-    package var nameList: @Sendable (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil }
+    package var localLookupResult: @Sendable (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil }
     /// Returns the response to a ``PeerQuery``, or nil if the request is invalid.
-    package var onInquiry: @Sendable ([UInt8]) -> [UInt8]? = { _ in nil }
+    package var onPeerQuery: @Sendable ([UInt8]) -> [UInt8]? = { _ in nil }
     /// Another member, given by its name, announced the hash of its certificates.
     package var onCertificateDigest: @Sendable (String, UInt64) -> Void = { _, _ in }
     /// Returns this node's certificates for the member of this name; nil when it shares none.
@@ -34,7 +34,7 @@ package struct ClusterHooks: Sendable {
     /// Returns this node's load at this monotonic time; called every gossip interval.
     package var sampleLoad: @Sendable (Duration) -> LoadReport = { _ in LoadReport() }
     /// Returns this node's health reports at this monotonic time; called at least every second.
-    package var sampleOpinions: @Sendable (Duration) -> [HealthReport] = { _ in [] }
+    package var sampleHealthReports: @Sendable (Duration) -> [HealthReport] = { _ in [] }
 
     package init() {}
 }

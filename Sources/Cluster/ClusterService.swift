@@ -10,7 +10,7 @@ import ServiceLifecycle
 /// before, while and after it runs.
 package final class ClusterService: Service {
     /// How long the start waits for the lookup of seeds when the node's own address depends on it.
-    private static let lookupPatience = TimeAmount.seconds(3)
+    private static let lookupTimeout = TimeAmount.seconds(3)
     /// The number of gossip intervals for which the leave announcement is repeated to members that missed it.
     private static let lingerIntervals = 3
 
@@ -74,24 +74,24 @@ package final class ClusterService: Service {
     }
 
     /// Waits until the address is bound, and throws if binding fails.
-    package func untilBound() async throws { _ = try await self.opened.value() }
+    package func waitUntilBound() async throws { _ = try await self.opened.value() }
 
     private func start() async throws {
         let runner = self.runner
         let settings = runner.settings
-        guard let wanted = settings.bindAddress else { return await self.startAlone() }
+        guard let wanted = settings.bindAddress else { return await self.startStandalone() }
         // Binds before reading from the disk, which may take long: if the address is in use, the node should end at once.
         let address = try await self.eventLoop.flatSubmit { runner.open(at: wanted) }.get()
         self.opened.resolve(.success(address))
-        let found = try await runner.keeper.find()
+        let found = try await runner.persister.load()
         let lookup = runner.seedLookup.look(up: settings.seeds)
         // Waits longer for the lookup of seeds only if the node's own address depends on it.
-        let isPatient = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
-        let findings = try? await lookup.orNil(after: isPatient ? Self.lookupPatience : .milliseconds(50)).get()
+        let waitsLonger = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
+        let result = try? await lookup.failing(after: waitsLonger ? Self.lookupTimeout : .milliseconds(50)).get()
         try await self.eventLoop.submit {
-            if let findings { runner.apply(findings) }
-            try runner.start(bound: address, kept: runner.keeper.restore(found, log: runner.logger))
-            if findings == nil { runner.lookUp(lookup) }
+            if let result { runner.apply(result) }
+            try runner.start(bound: address, saved: runner.persister.restore(found, log: runner.logger))
+            if result == nil { runner.lookUp(lookup) }
         }.get()
         self.bound.resolve(.success(address))
     }
@@ -99,11 +99,11 @@ package final class ClusterService: Service {
     /// Loads the overrides of a node without a cluster.
     ///
     /// Opens no socket and need not wait for ``run()``.
-    package func startAlone() async {
+    package func startStandalone() async {
         let runner = self.runner
-        guard let found = try? await runner.keeper.find() else { return }
+        guard let found = try? await runner.persister.load() else { return }
         try? await self.eventLoop.submit {
-            runner.startAlone(kept: runner.keeper.restore(found, log: runner.logger))
+            runner.startStandalone(saved: runner.persister.restore(found, log: runner.logger))
         }.get()
     }
 
@@ -112,7 +112,7 @@ package final class ClusterService: Service {
         let runner = self.runner
         try? await self.eventLoop.flatSubmit {
             runner.close()
-            return runner.keeper.close()
+            return runner.persister.close()
         }.get()
     }
 
@@ -121,8 +121,8 @@ package final class ClusterService: Service {
     /// The service keeps running, but does nothing more.
     package func leave() async {
         let runner = self.runner
-        let isHeard = (try? await self.eventLoop.submit { runner.leave() }.get()) ?? false
-        guard isHeard else { return }
+        let hasPeers = (try? await self.eventLoop.submit { runner.leave() }.get()) ?? false
+        guard hasPeers else { return }
         let pause = TimeAmount(runner.settings.gossipInterval * Self.lingerIntervals)
         try? await self.eventLoop.scheduleTask(in: pause) {}.futureResult.get()
     }
@@ -130,18 +130,18 @@ package final class ClusterService: Service {
     // MARK: Node interface
 
     /// Announces a change in this node's metadata.
-    package func setFacts(_ facts: MemberMetadata) {
+    package func setMetadata(_ metadata: MemberMetadata) {
         let runner = self.runner
         self.eventLoop.execute {
-            runner.facts = facts
-            runner.feed(.facts(facts))
+            runner.metadata = metadata
+            runner.feed(.metadata(metadata))
         }
     }
 
     /// Records that a health report has changed: all health reports are sampled again and sent with the next load report.
-    package func opinionsChanged() {
+    package func healthReportsChanged() {
         let runner = self.runner
-        self.eventLoop.execute { runner.areOpinionsStale = true }
+        self.eventLoop.execute { runner.areHealthReportsStale = true }
     }
 
     /// Sets a backend override, returning once it is applied locally and sent to the other members.
@@ -152,28 +152,28 @@ package final class ClusterService: Service {
     ///   - expiry: The expiry in milliseconds since 1970, or nil for none.
     /// - Returns: False if there are too many overrides or the service is not running.
     @discardableResult
-    package func decide(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
+    package func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
         let runner = self.runner
-        let isHeld = try? await self.eventLoop.submit {
-            guard runner.life == .running else { return false }
-            runner.feed(.decide(subject, value: value, expiry: expiry))
-            return runner.view?.decisions.first { $0.subject == subject }?.value == value
+        let isApplied = try? await self.eventLoop.submit {
+            guard runner.lifecycle == .running else { return false }
+            runner.feed(.setOverride(subject, value: value, expiry: expiry))
+            return runner.view?.overrides.first { $0.subject == subject }?.value == value
         }.get()
-        return isHeld ?? false
+        return isApplied ?? false
     }
 
     /// The active overrides, sorted by subject.
-    package func decisions() async -> [BackendOverride] {
+    package func overrides() async -> [BackendOverride] {
         let runner = self.runner
-        return (try? await runner.eventLoop.submit { runner.view?.decisions ?? [] }.get()) ?? []
+        return (try? await runner.eventLoop.submit { runner.view?.overrides ?? [] }.get()) ?? []
     }
 
     /// Waits until all overrides of a kind are on disk.
     ///
     /// Returns an error message if they could not be saved.
-    package func whenKept(_ kind: BackendOverride.Kind) async -> String? {
+    package func waitUntilSaved(_ kind: BackendOverride.Kind) async -> String? {
         let runner = self.runner
-        return (try? await runner.eventLoop.flatSubmit { runner.keeper.whenKept(kind) }.get()) ?? nil
+        return (try? await runner.eventLoop.flatSubmit { runner.persister.whenSaved(kind) }.get()) ?? nil
     }
 
     /// Rereads the key file without applying its keys.
@@ -213,9 +213,9 @@ extension ClusterService {
     /// Checks connectivity between all members, which takes several seconds.
     ///
     /// Returns nil if this node is not in a cluster.
-    package func surveyPaths() async -> ConnectivitySurveyResult? {
+    package func surveyConnectivity() async -> ConnectivitySurveyResult? {
         let runner = self.runner
-        return (try? await runner.eventLoop.flatSubmit { runner.surveyPaths() }.get()) ?? nil
+        return (try? await runner.eventLoop.flatSubmit { runner.surveyConnectivity() }.get()) ?? nil
     }
 }
 
@@ -233,11 +233,11 @@ extension ClusterService {
     ///   - names: The members to query, or nil for all.
     ///   - waitsLonger: Whether the timeout is four seconds instead of under one.
     /// - Returns: The replies sorted by member name, or none if this node is not in a cluster.
-    package func inquire(_ question: [UInt8], of names: Set<String>? = nil, isPatient: Bool = false) async
+    package func queryPeers(_ question: [UInt8], of names: Set<String>? = nil, waitsLonger: Bool = false) async
         -> [PeerQueryReply]
     {
         let runner = self.runner
-        let replies = runner.eventLoop.flatSubmit { runner.inquire(question, of: names, isPatient: isPatient) }
+        let replies = runner.eventLoop.flatSubmit { runner.queryPeers(question, of: names, waitsLonger: waitsLonger) }
         return (try? await replies.get()) ?? []
     }
 }
@@ -247,9 +247,9 @@ extension ClusterService {
     /// Resolves a name through other members and returns the freshest result, if any.
     ///
     /// Takes up to three seconds.
-    package func find(_ question: PeerLookupResult.Question) async -> PeerLookupResult? {
+    package func resolveThroughPeers(_ question: PeerLookupResult.Question) async -> PeerLookupResult? {
         let runner = self.runner
-        return (try? await runner.eventLoop.flatSubmit { runner.find(question) }.get()) ?? nil
+        return (try? await runner.eventLoop.flatSubmit { runner.resolveThroughPeers(question) }.get()) ?? nil
     }
 }
 
@@ -264,16 +264,16 @@ extension ClusterService {
     /// Requests a member's certificates.
     ///
     /// Returns nil if there is no response or the cluster is insecure.
-    package func askForCertificates(of name: String, _ question: [UInt8]) async -> [UInt8]? {
+    package func requestCertificates(of name: String, _ question: [UInt8]) async -> [UInt8]? {
         let runner = self.runner
-        let answer = try? await runner.eventLoop.flatSubmit { runner.askForCertificates(of: name, question) }.get()
-        return answer ?? nil
+        let response = try? await runner.eventLoop.flatSubmit { runner.requestCertificates(of: name, question) }.get()
+        return response ?? nil
     }
 }
 
 extension EventLoopFuture where Value: Sendable {
     /// The same result, or a failure if it takes longer than this.
-    fileprivate func orNil(after time: TimeAmount) -> EventLoopFuture<Value> {
+    fileprivate func failing(after time: TimeAmount) -> EventLoopFuture<Value> {
         let promise = self.eventLoop.makePromise(of: Value.self)
         let task = self.eventLoop.scheduleTask(in: time) { promise.fail(ClusterError.ended) }
         self.whenComplete {

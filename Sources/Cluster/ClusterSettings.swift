@@ -28,7 +28,7 @@ package struct ClusterSettings: Sendable {
     package var nodeName: String
     /// When the process began, in milliseconds since 1970.
     package var epoch: UInt64
-    package var facts: MemberMetadata
+    package var metadata: MemberMetadata
     /// The address for both UDP and TCP, where port 0 picks an ephemeral port.
     ///
     /// Nil for a standalone node, which only stores overrides.
@@ -55,8 +55,8 @@ package struct ClusterSettings: Sendable {
     /// Whose override files this node may adopt.
     ///
     /// Without a cluster, each instance on a host has separate overrides.
-    var heritage: OverridePersister.AdoptionPolicy {
-        self.bindAddress != nil ? .cluster : self.facts.instance == 0 ? .formerNodes : .nobody
+    var adoptionPolicy: OverridePersister.AdoptionPolicy {
+        self.bindAddress != nil ? .cluster : self.metadata.instance == 0 ? .formerNodes : .never
     }
 
     /// The most seeds and seeds' addresses that are used; a name may resolve to many addresses.
@@ -65,7 +65,7 @@ package struct ClusterSettings: Sendable {
     package init(
         nodeName: String,
         epoch: UInt64,
-        facts: MemberMetadata,
+        metadata: MemberMetadata,
         bindAddress: SocketAddress?,
         advertise: SocketAddress? = nil,
         seeds: [Seed] = [],
@@ -76,7 +76,7 @@ package struct ClusterSettings: Sendable {
     ) {
         self.nodeName = nodeName
         self.epoch = epoch
-        self.facts = facts
+        self.metadata = metadata
         self.bindAddress = bindAddress
         self.advertise = advertise
         self.seeds = seeds

@@ -4,13 +4,13 @@ extension Route {
     /// How clients authenticate: one of `basic_auth`, `forward_auth`, `jwt` and `openid`.
     package enum AuthenticationMethod: Sendable, Equatable {
         /// `basic_auth`.
-        case password(BasicAuth)
+        case basicAuth(BasicAuth)
         /// `forward_auth`.
-        case service(ForwardAuth)
+        case forwardAuth(ForwardAuth)
         /// `jwt`.
         case token(JWTAuth)
         /// `openid`, optionally combined with `jwt`.
-        indirect case openID(OIDC)
+        indirect case oidc(OIDC)
         /// `off` on a route whose listener authenticates.
         ///
         /// The listener's identity headers are stripped from requests.
@@ -19,10 +19,10 @@ extension Route {
         /// The headers that pass an authenticated client's identity to backends.
         package var identityHeaders: [String] {
             switch self {
-            case .password(let passwords): passwords.userHeader.map { [$0] } ?? []
-            case .service(let service): service.copiedHeaders
+            case .basicAuth(let passwords): passwords.userHeader.map { [$0] } ?? []
+            case .forwardAuth(let service): service.copiedHeaders
             case .token(let tokens): tokens.claimHeaders.map(\.name)
-            case .openID(let signIn): (signIn.claimHeaders + (signIn.tokens?.claimHeaders ?? [])).map(\.name)
+            case .oidc(let signIn): (signIn.claimHeaders + (signIn.jwt?.claimHeaders ?? [])).map(\.name)
             case .open: []
             }
         }
@@ -31,8 +31,8 @@ extension Route {
         package var tokenParameter: String? {
             switch self {
             case .token(let tokens): tokens.parameter
-            case .openID(let signIn): signIn.tokens?.parameter
-            case .password, .service, .open: nil
+            case .oidc(let signIn): signIn.jwt?.parameter
+            case .basicAuth, .forwardAuth, .open: nil
             }
         }
     }
@@ -64,14 +64,14 @@ extension Route {
         /// Headers copied from the auth response to the backend request; clients cannot set them.
         package var copiedHeaders: [String]
         /// The redirect target when the auth service returns 401; nil forwards the 401 to the client.
-        package var signIn: String?
+        package var loginURL: String?
         /// Which clients get login redirects, including the auth service's own; all others get 401.
         ///
         /// Default `browsers`.
-        package var signInFor = LoginAudience.browsers
+        package var loginFor = LoginAudience.browsers
         /// The form of the return address passed to the login page; nil uses the path on the same host, otherwise the
         /// URL.
-        package var returnsTo: ReturnTarget?
+        package var returnTarget: ReturnTarget?
         /// The request headers sent to the auth service, besides those that Apus adds; nil sends all.
         package var sentHeaders: [String]?
 
@@ -134,14 +134,14 @@ extension Route {
 extension Listener {
     /// Headers that are never stripped, although authentication may overwrite them: credentials, and headers that Apus
     /// reads itself.
-    fileprivate static let sentFields: Set<String> = [
+    fileprivate static let unstrippedHeaders: Set<String> = [
         "authorization", "cookie", "forwarded", "x-real-ip", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
         "x-forwarded-port", "x-forwarded-prefix", "x-forwarded-client-cert", "x-request-id", "traceparent",
         "tracestate", "via", "cdn-loop", "max-forwards",
     ]
 
     /// Normalizes a header name, since many applications treat `_` and `.` as `-`.
-    static func folded(_ name: String) -> String {
+    static func normalizedHeaderName(_ name: String) -> String {
         name.lowercased().replacing("_", with: "-").replacing(".", with: "-")
     }
 }
@@ -151,10 +151,10 @@ extension [Route] {
     package var identityHeaders: [String] { flatMap { $0.authentication?.identityHeaders ?? [] } }
 
     /// Headers stripped on every route of the listener, because at least one route uses them as identity headers.
-    package var hiddenHeaders: [String] {
+    package var strippedHeaders: [String] {
         let others = flatMap { route in
             if case .open(let names)? = route.authentication { names } else { [String]() }
         }
-        return Set((identityHeaders + others).map(Listener.folded)).subtracting(Listener.sentFields).sorted()
+        return Set((identityHeaders + others).map(Listener.normalizedHeaderName)).subtracting(Listener.unstrippedHeaders).sorted()
     }
 }

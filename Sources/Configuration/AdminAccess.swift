@@ -37,7 +37,7 @@ extension Configuration {
 extension Configuration {
     /// The highest instance number for which the admin and metrics ports are valid; nil when neither port depends on the
     /// instance.
-    package var operatorInstanceMax: Int? {
+    package var maxAdminInstance: Int? {
         ([admin, metrics].compactMap { $0 } + adminAccess.otherAddresses).compactMap { endpoint in
             if case .ip(_, let port) = endpoint, port > 0 { 65_536 - port } else { nil }
         }.min()
@@ -46,7 +46,7 @@ extension Configuration {
 
 extension Endpoint {
     /// Whether the endpoint is reachable only from this host.
-    package var isOfThisHost: Bool {
+    package var isLocalOnly: Bool {
         switch self {
         case .unix: true
         case .host(let name, _): name.lowercased() == "localhost"

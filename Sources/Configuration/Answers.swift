@@ -3,12 +3,12 @@ package import Base
 /// Response settings of a listener or route; a route inherits unset values from its listener.
 package struct ResponseSettings: Sendable, Equatable {
     /// `error_pages`, which replace the built-in error bodies; per format, the first page matching the status is used.
-    package var pages: [ErrorPage] = []
+    package var errorPages: [ErrorPage] = []
     /// `intercept_errors`: backend statuses that are also replaced by an error page; nil for none.
-    package var intercepted: [ClosedRange<Int>]?
+    package var interceptedStatuses: [ClosedRange<Int>]?
     /// Whether machine-readable error bodies are intercepted too; true only if the route itself sets
     /// `intercept_errors`.
-    package var interceptsPrograms = false
+    package var interceptsAPIErrors = false
     /// `compression`; nil for none.
     @Boxed package var compression: Compression?
     /// `rewrite_back`; nil, the default, rewrites only URIs that contain the backend-facing host.
@@ -22,7 +22,7 @@ package struct ResponseSettings: Sendable, Equatable {
         /// The statuses to match; empty matches all.
         package var statuses: [ClosedRange<Int>] = []
         /// Conditions on response headers, with lowercase names.
-        package var fields: [Route.NamedValue] = []
+        package var headerConditions: [Route.NamedValue] = []
         package var headers = Route.HeaderChanges()
         package var replacements: [Replacement] = []
         /// Nil leaves `Expires` and `Cache-Control` alone.
@@ -69,7 +69,7 @@ package struct ResponseSettings: Sendable, Equatable {
 
     package struct Compression: Sendable, Equatable {
         /// Whether responses are compressed; a route can disable its listener's compression.
-        package var isOn = true
+        package var isEnabled = true
         /// Content codings in order of preference.
         ///
         /// Default zstd, then gzip, because zstd compresses better.
@@ -79,7 +79,7 @@ package struct ResponseSettings: Sendable, Equatable {
         /// The minimum response size to compress, in bytes.
         ///
         /// Default 1 KiB: less fits in one packet anyway.
-        package var sizeMin = 1_024
+        package var minSize = 1_024
         /// The compression level, from 1 (fastest) to 9 (smallest).
         ///
         /// Default 1, as in nginx and HAProxy: higher levels cost several times the CPU for a few percent.
@@ -143,11 +143,11 @@ package struct ResponseSettings: Sendable, Equatable {
     package static let defaults = Self()
 
     /// Returns the route's effective settings, taking unset values from the listener.
-    package func over(_ listener: Self) -> Self {
+    package func inheriting(_ listener: Self) -> Self {
         Self(
-            pages: self.pages + listener.pages,
-            intercepted: self.intercepted ?? listener.intercepted,
-            interceptsPrograms: self.intercepted != nil,
+            errorPages: self.errorPages + listener.errorPages,
+            interceptedStatuses: self.interceptedStatuses ?? listener.interceptedStatuses,
+            interceptsAPIErrors: self.interceptedStatuses != nil,
             compression: self.compression ?? listener.compression,
             rewriteBack: self.rewriteBack ?? listener.rewriteBack,
             rules: self.rules ?? listener.rules

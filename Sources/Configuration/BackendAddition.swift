@@ -24,7 +24,7 @@ package struct BackendAddition: Sendable, Hashable {
 
 extension Pool.Backend {
     /// Whether the configured or a currently resolved address equals this ``Endpoint/canonical`` address.
-    package func isAt(_ address: Endpoint) -> Bool {
+    package func hasAddress(_ address: Endpoint) -> Bool {
         self.address.canonical == address || resolved.contains(address)
     }
 }

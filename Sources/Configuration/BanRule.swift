@@ -15,7 +15,7 @@ package struct BanRule: Sendable, Equatable {
     /// `for`: how long the first ban lasts; each further one lasts twice as long as the one before.
     package var duration = Duration.seconds(600)
     /// `max`: the maximum ban duration.
-    package var longest = Duration.seconds(86_400)
+    package var maxDuration = Duration.seconds(86_400)
     /// The key that identifies a client; nil, the default, uses its IP address.
     package var key: Pool.HashKey?
     /// Clients exempt from bans on all listeners.
@@ -27,12 +27,12 @@ package struct BanRule: Sendable, Equatable {
         /// A request was rejected by a limit, by a route or as malformed.
         case refusals
         /// A password or a token was wrong.
-        case failedSignIns = "failed_logins"
+        case failedLogins = "failed_logins"
         case requests
     }
 
     /// Whether the rule counts any offense; it may have only blocklists or exemptions.
-    package var countsAnything: Bool { !offenses.isEmpty || !statuses.isEmpty || !paths.isEmpty }
+    package var countsOffenses: Bool { !offenses.isEmpty || !statuses.isEmpty || !paths.isEmpty }
 }
 
 /// The source of an externally maintained IP blocklist.
@@ -41,7 +41,7 @@ package enum BanList: Sendable, Equatable {
     case url(Pool.RemoteList)
 
     /// The path or URL that identifies the list; may contain secrets.
-    package var place: String {
+    package var location: String {
         switch self {
         case .file(let path): path
         case .url(let list): list.url
@@ -49,12 +49,12 @@ package enum BanList: Sendable, Equatable {
     }
 
     /// The name shown in logs and reports.
-    package var name: String { if case .url(let list) = self { list.name } else { place } }
+    package var name: String { if case .url(let list) = self { list.name } else { location } }
 }
 
 extension Configuration {
     /// The clients that any rule exempts from bans.
-    package var neverBanned: [AddressRange] {
+    package var banExemptions: [AddressRange] {
         listeners.flatMap { $0.bans + $0.routes.flatMap(\.bans) }.flatMap(\.except)
     }
 }

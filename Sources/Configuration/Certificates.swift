@@ -5,7 +5,7 @@ package struct ACMESettings: Sendable, Equatable {
     /// The ACME server that issues certificates.
     ///
     /// Default Let's Encrypt.
-    package var authority = ACMEServer.letsEncrypt
+    package var acmeServer = ACMEServer.letsEncrypt
     /// An existing account with the CA; none by default.
     package var account: ExternalAccount?
     /// Settings for the DNS-01 challenge; nil, the default, uses ``challenges``.
@@ -33,11 +33,11 @@ package struct ACMESettings: Sendable, Equatable {
         /// The URL of its ACME directory.
         package var url: String
         /// The PEM file of CAs that verify the server's certificate; nil, the default, uses the system trust store.
-        package var authorities: String?
+        package var caFile: String?
 
-        package init(url: String, authorities: String? = nil) {
+        package init(url: String, caFile: String? = nil) {
             self.url = url
-            self.authorities = authorities
+            self.caFile = caFile
         }
 
         /// `letsencrypt`.
@@ -61,11 +61,11 @@ package struct ACMESettings: Sendable, Equatable {
 
     /// How TXT records are set and removed.
     package struct DNS: Sendable, Equatable {
-        package var means: Provider
+        package var provider: Provider
         /// How long to wait until all name servers have a new record.
         ///
         /// Default 30 s.
-        package var wait = Duration.seconds(30)
+        package var propagationDelay = Duration.seconds(30)
 
         /// The mechanism that creates and removes TXT records.
         package enum Provider: Sendable, Equatable {

@@ -41,13 +41,13 @@ extension Configuration {
         package func forInstance(_ instance: Int?) -> Cluster {
             let offset = max(0, (instance ?? 1) - 1)
             var cluster = self
-            cluster.address = Self.moved(address, by: offset)
-            cluster.advertise = advertise.map { Self.moved($0, by: offset) }
+            cluster.address = Self.offsettingPort(address, by: offset)
+            cluster.advertise = advertise.map { Self.offsettingPort($0, by: offset) }
             return cluster
         }
 
         /// The highest instance whose ports are valid.
-        package var instanceMax: Int {
+        package var maxInstance: Int {
             let ports = [address, advertise].compactMap { endpoint -> Int? in
                 guard case .ip(_, let port)? = endpoint, port > 0 else { return nil }
                 return port
@@ -55,7 +55,7 @@ extension Configuration {
             return ports.max().map { 65_535 - $0 + 1 } ?? .max
         }
 
-        private static func moved(_ endpoint: Endpoint, by offset: Int) -> Endpoint {
+        private static func offsettingPort(_ endpoint: Endpoint, by offset: Int) -> Endpoint {
             guard case .ip(let host, let port) = endpoint, port > 0 else { return endpoint }
             return .ip(host, port: min(65_535, port + offset))
         }

@@ -18,7 +18,7 @@ extension Configuration {
     package static func load(
         yaml: String,
         file: String,
-        surroundings: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
+        environment: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
         host: HostInfo = HostInfo(),
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] },
@@ -27,7 +27,7 @@ extension Configuration {
         try load(
             bytes: Array(yaml.utf8),
             file: file,
-            surroundings: surroundings,
+            environment: environment,
             host: host,
             checkRegex: checkRegex,
             checkFile: checkFile,
@@ -51,7 +51,7 @@ extension Configuration {
     package static func load(
         bytes: [UInt8],
         file: String,
-        surroundings: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
+        environment: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
         host: HostInfo = HostInfo(),
         shared: SharedFragment? = nil,
         checkRegex: (String) -> String?,
@@ -59,7 +59,7 @@ extension Configuration {
         warn: (ConfigurationError) -> Void = { _ in }
     ) throws(ConfigurationErrors) -> Configuration {
         let report = ValidationReport(file: file, host: host)
-        var inclusion = IncludeResolver(report: report, surroundings: surroundings)
+        var inclusion = IncludeResolver(report: report, environment: environment)
         let configuration = inclusion.tree(of: bytes, named: file, sharing: shared).flatMap { root in
             Configuration.read(ConfigurationValue(value: root.value, location: root.location, path: "", report: report))
         }

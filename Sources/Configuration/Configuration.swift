@@ -104,13 +104,13 @@ package struct Configuration: Sendable, Equatable {
         /// The access log format; JSON by default.
         package var accessFormat = AccessFormat.json
         /// Whether secret query parameter values are redacted in the access log; true by default.
-        package var redactsAccess = true
+        package var redactsAccessLog = true
         /// A syslog destination for the node's log, in addition to standard error; none by default.
         package var syslog: Syslog?
         /// The maximum size of an access log line or syslog message, 1 KiB to 1 MiB.
         ///
         /// Nil, the default, uses a size that most receivers accept.
-        package var messageMax: Int?
+        package var maxMessageSize: Int?
 
         /// A log level, by swift-log's names.
         package enum Level: String, Sendable, CaseIterable {
@@ -148,5 +148,5 @@ package struct SourceLocation: Sendable, Hashable {
     package var line: Int
     package var column: Int
     /// 0 for the main file; included files are numbered in order of inclusion.
-    package var source = 0
+    package var fileIndex = 0
 }

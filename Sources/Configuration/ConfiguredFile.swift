@@ -4,9 +4,9 @@ package enum ConfiguredFile: Sendable, Hashable {
     case certificate(String)
     /// The private key of a certificate.
     case key(String, certificate: String)
-    case authorities(String)
+    case caFile(String)
     /// A CRL file, and the file of the CAs that issued the CRLs.
-    case revocations(String, authorities: String)
+    case crlFile(String, caFile: String)
     /// Keys that nodes share, made by `apus keygen`.
     case sharedKeys(String)
     /// The keys that a cluster's packets are sealed with, made by `apus keygen`.
@@ -17,11 +17,11 @@ package enum ConfiguredFile: Sendable, Hashable {
     case accountKey(String)
     case backends(String)
     /// Addresses and networks to reject.
-    case addresses(String)
+    case blocklist(String)
     /// Users and the hashes of their passwords.
     case users(String)
     /// The keys that verify JWTs.
-    case tokenKeys(String)
+    case jwks(String)
     /// An inline password hash; the caller that validates user files knows the supported hash formats.
     case passwordHash(String)
     /// A certificate and key from a dynamic source.
@@ -29,19 +29,19 @@ package enum ConfiguredFile: Sendable, Hashable {
     /// CAs and a client certificate for backend TLS, from a dynamic source.
     case suppliedTrust(SuppliedBackendTLS)
     /// The file of an error page.
-    case page(String)
+    case errorPage(String)
     /// A directory of static files.
-    case folder(String)
+    case directory(String)
     /// Entries of a map, and how their keys are compared.
     case map(String, ValueMap.Kind, ignoresCase: Bool)
 
     /// The file's path; nil for inline content.
     var path: String? {
         switch self {
-        case .certificate(let path), .key(let path, _), .authorities(let path), .revocations(let path, _),
+        case .certificate(let path), .key(let path, _), .caFile(let path), .crlFile(let path, _),
             .sharedKeys(let path), .clusterKeys(let path), .adminTokens(let path), .accountKey(let path),
-            .backends(let path), .users(let path), .tokenKeys(let path), .page(let path), .folder(let path),
-            .map(let path, _, _), .addresses(let path):
+            .backends(let path), .users(let path), .jwks(let path), .errorPage(let path), .directory(let path),
+            .map(let path, _, _), .blocklist(let path):
             path
         case .passwordHash, .suppliedCertificate, .suppliedTrust: nil
         }

@@ -34,7 +34,7 @@ extension Configuration.Log {
 
 extension Listener.Limits {
     /// 32 KiB and 100 headers per request; no body limit.
-    package static let defaults = Self(headerSize: 32 << 10, headerFields: 100, bodySize: nil)
+    package static let defaults = Self(headerSize: 32 << 10, headerCount: 100, bodySize: nil)
 }
 
 extension Listener.Timeouts {
@@ -63,7 +63,7 @@ extension Listener.Handshakes {
 
 extension Pool.TLS {
     /// Verifies the certificate against the system trust store.
-    package static let defaults = Self(verifies: true, minimum: .version12)
+    package static let defaults = Self(verifies: true, minimumVersion: .version12)
 }
 
 extension Pool.Timeouts {

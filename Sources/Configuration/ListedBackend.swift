@@ -30,7 +30,7 @@ package struct BackendListEntry: Sendable, Equatable {
 
 extension Pool.Backend {
     /// The maximum value of `backup`.
-    package static let backupMax = 16
+    package static let maxBackupLevel = 16
 
     /// Defaults for a list's backends; the name and address are placeholders.
     package static let template = Self(name: "", address: .unix(""), weight: 1, maxConnections: nil)

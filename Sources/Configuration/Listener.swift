@@ -9,7 +9,7 @@ package struct Listener: Sendable, Equatable {
     /// Routes in the file's order; `pool:` on the listener is one route that matches everything.
     package var routes: [Route]
     /// The routes from dynamic sources: all groups, or empty if there are no such routes.
-    package var added: [RouteGroup] = []
+    package var dynamicRoutes: [RouteGroup] = []
     package var limits: Limits
     package var timeouts: Timeouts
     /// The only peers that may connect; empty, the default, for all.
@@ -20,7 +20,7 @@ package struct Listener: Sendable, Equatable {
     package var trustedProxies: [AddressRange] = []
     /// Additional headers accepted from trusted proxies; none by default, since many proxies forward the client's
     /// values.
-    package var trustedFields: [TrustedHeader] = []
+    package var trustedHeaders: [TrustedHeader] = []
     /// The node's name in the Via request header.
     ///
     /// None by default, because backends such as nginx do not compress responses to requests with Via.
@@ -52,9 +52,9 @@ package struct Listener: Sendable, Equatable {
     /// Default `websocket`: applications expect it to work, and other backends just ignore the upgrade.
     package var upgrades = ["websocket"]
     /// The default CORS policy, also applied if no route matches; nil leaves CORS to the backends.
-    package var crossOrigin: Route.CORS?
+    package var cors: Route.CORS?
     /// The defaults for the listener's routes.
-    package var answers = ResponseSettings()
+    package var responseSettings = ResponseSettings()
     /// The routes of a `protocol: tcp` listener, in file order; nil on other listeners, which use ``routes``.
     package var streams: [StreamRoute]?
     /// Limits on the sessions of a listener with `protocol: udp`; nil on all others.
@@ -64,7 +64,7 @@ package struct Listener: Sendable, Equatable {
     /// Whether the listener serves ACME HTTP-01 challenges ahead of its routes.
     ///
     /// True for plaintext HTTP listeners if the file has a `certificates` section.
-    package var answersAuthorities = false
+    package var servesACMEChallenges = false
     /// The access settings inherited by all routes, including dynamic ones.
     var access = AccessSettings()
 
@@ -84,7 +84,7 @@ package struct Listener: Sendable, Equatable {
         /// The maximum number of request headers; more get 431.
         ///
         /// Default 100, as in Envoy and Apache.
-        package var headerFields: Int
+        package var headerCount: Int
         /// The maximum request body size in bytes; larger bodies get 413.
         ///
         /// Nil (`unlimited`) by default, since bodies are streamed.

@@ -47,7 +47,7 @@ extension Template {
         /// Milliseconds until the request was sent to the backend.
         case sentTime = "sent_ms"
         /// Milliseconds until the backend began to respond.
-        case answeredTime = "answered_ms"
+        case responseStartTime = "answered_ms"
         /// Milliseconds until there was a connection to the backend.
         case connectedTime = "connected_ms"
         /// Milliseconds until the exchange ended.
@@ -55,11 +55,11 @@ extension Template {
         /// ``sentTime`` in seconds.
         case sentSeconds = "sent_s"
         /// ``responseStartTime`` in seconds.
-        case answeredSeconds = "answered_s"
+        case responseStartSeconds = "answered_s"
         /// ``totalTime`` in seconds.
         case totalSeconds = "total_s"
         case request
         /// The time in Common Log Format.
-        case commonTime = "time_clf"
+        case commonLogTime = "time_clf"
     }
 }

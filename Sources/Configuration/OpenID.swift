@@ -3,13 +3,13 @@ extension Route {
     package struct OIDC: Sendable, Equatable {
         package var client: Client
         /// `allow`: a user must match one of these rules; empty, the default, allows every authenticated user.
-        package var allowed: [AllowRule] = []
+        package var allowRules: [AllowRule] = []
         /// The claim that lists a user's groups.
         package var groupsClaim = "groups"
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine] = []
         /// The accompanying `jwt` settings for API clients, if any.
-        package var tokens: JWTAuth?
+        package var jwt: JWTAuth?
 
         /// An OIDC client registration; routes with the same client share sessions.
         package struct Client: Sendable, Hashable {
@@ -18,14 +18,14 @@ extension Route {
             /// Never logged; nil for a public client.
             package var secret: String?
             /// The PEM file of CAs that verify the provider's certificate; nil uses the system trust store.
-            package var authorities: String?
+            package var caFile: String?
             package var scopes = ["openid", "email", "profile"]
             /// The path prefix of the `callback` and `sign_out` endpoints.
             package var path = "/oauth2"
             /// `session`: the maximum time before a user must log in again.
-            package var lifetime = Duration.seconds(12 * 3_600)
+            package var sessionLifetime = Duration.seconds(12 * 3_600)
             /// `post_logout_url`: where the provider redirects after logout; nil for its own page.
-            package var signedOut: String?
+            package var postLogoutURL: String?
         }
 
         /// Conditions that must all hold; each matches any of its values, and is ignored if empty.
@@ -38,12 +38,12 @@ extension Route {
         }
     }
 
-    package var openID: OIDC? { if case .openID(let signIn) = self.authentication { signIn } else { nil } }
+    package var oidc: OIDC? { if case .oidc(let settings) = self.authentication { settings } else { nil } }
 }
 
 extension Listener {
     /// Whether any route uses OIDC, or the listener sets it for routes added later.
-    package var hasOpenID: Bool { access.isOpenID || routes.contains { $0.openID != nil } }
+    package var hasOIDC: Bool { access.isOIDC || routes.contains { $0.oidc != nil } }
 }
 
 extension Route.Host {

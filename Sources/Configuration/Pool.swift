@@ -170,7 +170,7 @@ package struct Pool: Sendable, Equatable {
 
         package enum Kind: Sendable, Equatable {
             /// The SRV records of this name.
-            case services(String)
+            case srvRecords(String)
             case file(String)
             indirect case url(RemoteList)
             /// A named list maintained by the pool's dynamic source.
@@ -217,7 +217,7 @@ package struct Pool: Sendable, Equatable {
 
 extension Pool {
     /// Whether the pools are equal apart from their backends.
-    package func isSame(as other: Pool) -> Bool {
+    package func hasSameSettings(as other: Pool) -> Bool {
         self.options == other.options && self.name == other.name && self.origin == other.origin
     }
 }

@@ -16,7 +16,7 @@ extension Pool {
         /// The maximum list size in bytes, 1 KiB to 4 MiB.
         ///
         /// Default 1 MiB, as for a file.
-        package var sizeMax = Configuration.fileSizeLimit
+        package var maxSize = Configuration.fileSizeLimit
         /// Additional request headers, such as `authorization`.
         package var headers: [Route.HeaderLine] = []
         /// TLS settings for an https URL.

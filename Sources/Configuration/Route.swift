@@ -8,7 +8,7 @@ package struct Route: Sendable, Equatable {
     package var match: Match
     package var target: Target
     /// The cluster-wide name that the route's limits are counted under; nil uses the route's index.
-    package var countedAs: String?
+    package var limitScope: String?
     /// All other settings, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.none
@@ -55,9 +55,9 @@ package struct Route: Sendable, Equatable {
         /// Whether its identity headers are stripped only from requests for its hosts, instead of on the whole listener.
         package var hasHostScopedIdentity = false
         /// The route's own or inherited CORS policy; nil leaves CORS to the backends.
-        @Boxed package var crossOrigin: CORS?
+        @Boxed package var cors: CORS?
         /// Each value that is set overrides the listener's.
-        package var answers = ResponseSettings()
+        package var responseSettings = ResponseSettings()
     }
 
     /// Conditions on a request; nil and empty mean "any".

@@ -44,7 +44,7 @@ extension Route {
         case parameters(set: [Parameter], removed: [String])
 
         /// The values that may contain request variables.
-        package var texts: [String] {
+        package var templates: [String] {
             switch self {
             case .whole(let text): [text]
             case .parameters(let set, _): set.map(\.value)
@@ -153,7 +153,7 @@ extension Route {
 
     /// `match.body`: a condition on the request body, which is buffered in full.
     package struct Body: Sendable, Equatable {
-        package var place: Selector
+        package var selector: Selector
         package var test: Test
         /// The maximum body size in bytes; a larger body does not match.
         ///
@@ -185,17 +185,17 @@ extension Route {
     }
 
     /// Creates a route that forwards all requests unchanged to one pool.
-    package init(ofAllTo pool: Int) {
+    package init(catchAllTo pool: Int) {
         self.init(match: Match(), pool: pool)
     }
 
     /// A route that redirects all requests to HTTPS.
-    package static var toTLS: Self {
+    package static var httpsRedirect: Self {
         Self(match: Match(), target: .redirect(Redirect(status: 307, scheme: "https", host: "${host}:${port}")))
     }
 
     /// A route that responds 400 and asks for TLS, for requests that have no host to redirect to.
-    package static var askingForTLS: Self {
+    package static var tlsRequired: Self {
         Self(match: Match(), target: .respond(DirectResponse(status: 400, body: "This port speaks TLS: use https.\n")))
     }
 

@@ -2,27 +2,27 @@ extension Route {
     /// `files`: serves static files for GET and HEAD; requests without a file fall back to the route's target.
     package struct Files: Sendable, Equatable {
         /// An absolute path without a final `/`.
-        package var folder: String
+        package var directory: String
         /// The index file names for a directory; the first that exists is served.
         package var index = ["index.html"]
         /// `try`: paths under the directory, of which the first that exists is served; `${path}` is the request path.
         ///
         /// A trailing `/` means a directory with an index file. The default tries the request path as both.
-        package var places = Self.usualPlaces
+        package var tryPaths = Self.defaultTryPaths
         /// Whether `x.zst` or `x.gz` is served for `x` to clients that accept that coding.
         package var isPrecompressed = false
         /// Whether names that begin with a dot are served; `.well-known` always is.
-        package var showsHidden = false
+        package var servesDotfiles = false
         /// Additional media types by lowercase extension.
         package var types: [String: String] = [:]
 
         /// The placeholder in ``tryPaths``.
-        package static let path = "${path}"
-        package static let usualPlaces = ["${path}", "${path}/"]
+        package static let pathVariable = "${path}"
+        package static let defaultTryPaths = ["${path}", "${path}/"]
     }
 
     /// The response for a missing file if the route has no other target.
-    package static let missingFile = DirectResponse(status: 404)
+    package static let notFoundResponse = DirectResponse(status: 404)
     /// Whether the route has no fallback target for missing files.
-    package var hasOnlyFiles: Bool { self.files != nil && target == .respond(Self.missingFile) }
+    package var hasOnlyFiles: Bool { self.files != nil && target == .respond(Self.notFoundResponse) }
 }

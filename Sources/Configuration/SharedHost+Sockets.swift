@@ -4,13 +4,13 @@ extension HostInfo {
     /// The name of the systemd socket at an address; nil if there is none or the name covers several addresses.
     package func socket(at address: Endpoint?) -> String? {
         guard let address else { return nil }
-        return self.sockets.filter { $0.value.count == 1 && $0.value[0].isSamePlace(as: address) }.keys.min()
+        return self.sockets.filter { $0.value.count == 1 && $0.value[0].isEquivalent(to: address) }.keys.min()
     }
 }
 
 extension Endpoint {
     /// Whether both are the same address, or wildcard addresses with the same port.
-    fileprivate func isSamePlace(as other: Endpoint) -> Bool {
+    fileprivate func isEquivalent(to other: Endpoint) -> Bool {
         guard case .ip(let host, let port) = self, case .ip(let otherHost, port: port) = other, port > 0,
             let one = ScopedAddress(host), let another = ScopedAddress(otherHost)
         else { return self == other }

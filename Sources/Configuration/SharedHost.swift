@@ -3,15 +3,15 @@ package struct HostInfo: Sendable {
     /// The highest instance number; 1 for a single instance.
     package var instances: Int
     /// Whether the instance count was detected rather than given, which makes port conflicts warnings.
-    package var isFound: Bool
+    package var isDetected: Bool
     /// Where systemd listens for the instances, by `FileDescriptorName=`.
     package var sockets: [String: [Endpoint]]
     /// The names of systemd's UDP sockets; nil if unknown.
     package var datagramSockets: Set<String>?
     /// Directories that the service cannot access, regardless of file permissions.
-    package var hiddenFolders: [String] = []
+    package var inaccessibleDirectories: [String] = []
     /// Returns why an address cannot be bound, or nil if it can.
-    package var obstacle: @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem?
+    package var bindProblem: @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem?
 
     package enum AddressUse: Sendable {
         case tcp
@@ -23,13 +23,13 @@ package struct HostInfo: Sendable {
     /// The defaults describe an unknown host with one instance.
     package init(
         instances: Int = 1,
-        isFound: Bool = false,
+        isDetected: Bool = false,
         sockets: [String: [Endpoint]] = [:],
-        obstacle: @escaping @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem? = { _, _ in nil }
+        bindProblem: @escaping @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem? = { _, _ in nil }
     ) {
         self.instances = instances
-        self.isFound = isFound
+        self.isDetected = isDetected
         self.sockets = sockets
-        self.obstacle = obstacle
+        self.bindProblem = bindProblem
     }
 }

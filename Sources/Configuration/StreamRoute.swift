@@ -14,9 +14,9 @@ package struct StreamRoute: Sendable, Equatable {
     package var pool: Int
 
     /// Whether matching depends on the TLS ClientHello.
-    package var looksAtHello: Bool { !names.isEmpty || !protocols.isEmpty || isSecure != nil }
+    package var needsClientHello: Bool { !names.isEmpty || !protocols.isEmpty || isSecure != nil }
     /// Whether it matches every connection.
-    package var isUnconditional: Bool { !looksAtHello && client == nil }
+    package var isUnconditional: Bool { !needsClientHello && client == nil }
 }
 
 extension Listener.Timeouts {

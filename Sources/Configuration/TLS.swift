@@ -45,11 +45,11 @@ extension Listener {
         /// Certificates from dynamic sources; ``certificates`` take precedence.
         package var supplied: [SuppliedCertificate] = []
         /// The lowercase names to order certificates for; ``certificates`` take precedence.
-        package var automatic: [String] = []
+        package var acmeNames: [String] = []
         /// Whether the ACME names are the exact hosts of the routes, including dynamic ones.
-        package var followsRoutes = false
+        package var ordersForRouteHosts = false
         /// Default 1.2, as Mozilla's intermediate settings.
-        package var minimum: MinimumTLSVersion
+        package var minimumVersion: MinimumTLSVersion
         /// TLS 1.2 cipher suites, chosen by client preference; default ``TLSCiphers/intermediate``.
         package var ciphers: [String]
         /// Client certificate (mTLS) settings; none are requested by default.
@@ -62,24 +62,24 @@ extension Listener {
         /// The listener's `http3`.
         package var offersHTTP3 = false
         /// Whether connections may carry any protocol, in which case ALPN negotiates one of ``protocols`` or none.
-        package var carriesStreams = false
+        package var carriesRawTCP = false
         /// Protocols that the backends of a listener with `protocol: tcp` speak, the preferred one first; default none.
         package var protocols: [String] = []
         /// `strict_sni`: whether an unknown SNI name is rejected instead of getting the default certificate.
-        package var refusesUnknownNames = false
+        package var rejectsUnknownNames = false
     }
 
     package struct ClientCertificates: Sendable, Equatable {
         /// The PEM file of CAs that verify client certificates.
-        package var authorities: String
+        package var caFile: String
         /// The CRL file; nil, the default, skips revocation checks.
-        package var revocations: String?
+        package var crlFile: String?
         /// Whether clients without a certificate are rejected.
         ///
         /// Default true (`mode: required`).
         package var areRequired: Bool
         /// `verify_depth`: the maximum number of intermediate CAs; unlimited by default.
-        package var depth: Int?
+        package var verifyDepth: Int?
     }
 
     /// `Strict-Transport-Security` (RFC 6797).
@@ -111,26 +111,26 @@ extension Pool {
         /// Default true.
         package var verifies: Bool
         /// The PEM file of CAs that verify backend certificates; nil, the default, uses the system trust store.
-        package var authorities: String?
+        package var caFile: String?
         /// `verify_depth`: the maximum number of intermediate CAs.
-        package var depth: Int?
+        package var verifyDepth: Int?
         /// The name for SNI and verification; nil, the default, uses each backend's host name or IP address.
         package var serverName: String?
         /// Whether each request's host name, if it has one, is the server name (`server_name: ${host}`).
-        package var asksForHosts = false
+        package var usesRequestHostForSNI = false
         /// The client certificate presented to backends; none by default.
         package var certificate: CertificateFiles?
         /// TLS material from a dynamic source, which replaces the files.
         package var supplied: SuppliedBackendTLS?
         /// Default 1.2.
-        package var minimum: MinimumTLSVersion
+        package var minimumVersion: MinimumTLSVersion
         /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/intermediate``.
         package var ciphers = TLSCiphers.intermediate
         /// Whether ALPN requests HTTP/2 (`protocol: h2`).
         package var wantsHTTP2 = false
         /// Whether each backend chooses HTTP/2 or HTTP/1.1 (`protocol: auto`).
-        package var agreesOnProtocol = false
+        package var negotiatesProtocol = false
         /// Whether TCP listeners also use the pool; their connections send no ALPN.
-        package var carriesStreams = false
+        package var carriesRawTCP = false
     }
 }

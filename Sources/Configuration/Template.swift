@@ -45,7 +45,7 @@ package struct Template: Sendable, Equatable {
     package private(set) var parts: [Part] = []
     /// Unknown variable names, which are kept as literal text.
     package private(set) var unknownNames: [String] = []
-    package var hasValues: Bool { parts.contains { if case .value = $0 { true } else { false } } }
+    package var hasVariables: Bool { parts.contains { if case .value = $0 { true } else { false } } }
 
     package var maps: [String] { parts.compactMap { if case .value(.map(let name), _) = $0 { name } else { nil } } }
 

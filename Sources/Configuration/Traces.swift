@@ -6,7 +6,7 @@ package struct TracingSettings: Sendable, Equatable {
     /// Additional headers for export requests, such as `authorization`.
     package var headers: [Route.HeaderLine] = []
     /// The PEM file of CAs that verify the collector's certificate; nil, the default, uses the system trust store.
-    package var authorities: String?
+    package var caFile: String?
     /// Resource attributes, which add to or override the node's name, zone and version.
     package var attributes: [String: String] = [:]
     /// The size of the export queue in bytes, 1 MiB to 1 GiB.
@@ -17,7 +17,7 @@ package struct TracingSettings: Sendable, Equatable {
     /// Sampling settings; a nil value is inherited from the enclosing section or the default.
     package struct Sampling: Sendable, Equatable {
         /// The sampling rate for new traces in parts per million; all by default, as in OpenTelemetry's libraries.
-        package var share: Int?
+        package var ratePerMillion: Int?
         /// The lowercase name of a request header that controls sampling; none by default.
         package var header: String?
         /// Whether a client's `traceparent` and its sampled flag are honored; default true.
@@ -26,9 +26,9 @@ package struct TracingSettings: Sendable, Equatable {
         package init() {}
 
         /// Returns these settings with unset values taken from `other`.
-        package func before(_ other: Self) -> Self {
+        package func inheriting(_ other: Self) -> Self {
             var both = self
-            both.share = self.share ?? other.share
+            both.ratePerMillion = self.ratePerMillion ?? other.ratePerMillion
             both.header = self.header ?? other.header
             both.followsParents = self.followsParents ?? other.followsParents
             return both

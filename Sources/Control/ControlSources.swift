@@ -12,7 +12,7 @@ package struct AdminHandlers: Sendable {
     /// Returns the backends of a pool that match a name or configured entry, or nil if the pool does not exist.
     package var backends: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
     /// Returns the errors of configuration sources other than the main file.
-    package var faults: @Sendable () -> [OriginDiagnostic]
+    package var sourceErrors: @Sendable () -> [OriginDiagnostic]
     /// Returns all known members including this node, sorted by name.
     ///
     /// A standalone node lists only itself.
@@ -20,7 +20,7 @@ package struct AdminHandlers: Sendable {
     /// Returns the cluster's current state and traffic, or nil if the requested member is unknown.
     package var overview: @Sendable (OverviewQuery) async -> ClusterOverview?
     /// Returns the traffic history of the last 15 minutes.
-    package var courses: @Sendable (TimeSeriesQuery) async -> TimeSeriesSet
+    package var timeSeries: @Sendable (TimeSeriesQuery) async -> TimeSeriesSet
     /// Applies a backend override on this node and propagates it to the cluster.
     package var override: @Sendable (BackendCommand) async -> CommandOutcome
     /// Drains (true) or undrains (false) this node.
@@ -34,11 +34,11 @@ package struct AdminHandlers: Sendable {
     /// Returns the backends that operators added or removed, sorted by pool and address.
     package var additions: @Sendable () async -> [BackendListOverrideReport]
     /// Adds or removes a backend on this node and propagates the change to the cluster.
-    package var list: @Sendable (BackendListCommand) async -> BackendListOutcome
+    package var changeBackendList: @Sendable (BackendListCommand) async -> BackendListOutcome
     /// Returns all active overrides, sorted by pool and backend.
-    package var decisions: @Sendable () async -> [OverrideReport]
+    package var overrides: @Sendable () async -> [OverrideReport]
     /// Removes all overrides of a backend.
-    package var takeBack: @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome
+    package var removeOverrides: @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome
     /// Returns the state of each ACME-managed name.
     package var certificates: @Sendable () async -> [CertificateReport]
     /// Orders a new certificate for a name.
@@ -74,24 +74,24 @@ package struct AdminHandlers: Sendable {
         status: @escaping @Sendable () async -> StatusReport,
         pools: @escaping @Sendable () async -> [PoolReport],
         backends: @escaping @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?,
-        faults: @escaping @Sendable () -> [OriginDiagnostic] = { [] },
+        sourceErrors: @escaping @Sendable () -> [OriginDiagnostic] = { [] },
         members: @escaping @Sendable () async -> [MemberReport] = { [] },
         overview: @escaping @Sendable (OverviewQuery) async -> ClusterOverview? = { _ in nil },
-        courses: @escaping @Sendable (TimeSeriesQuery) async -> TimeSeriesSet = { _ in TimeSeriesSet() },
-        override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .noCommands },
-        nodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .noCommands },
-        forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .noCommands },
+        timeSeries: @escaping @Sendable (TimeSeriesQuery) async -> TimeSeriesSet = { _ in TimeSeriesSet() },
+        override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .unsupported },
+        nodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .unsupported },
+        forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .unsupported },
         checkMembers: @escaping @Sendable () async -> ConnectivityReport? = { nil },
         additions: @escaping @Sendable () async -> [BackendListOverrideReport] = { [] },
-        list: @escaping @Sendable (BackendListCommand) async -> BackendListOutcome = { _ in
+        changeBackendList: @escaping @Sendable (BackendListCommand) async -> BackendListOutcome = { _ in
             .unavailable("this node does not accept commands")
         },
-        decisions: @escaping @Sendable () async -> [OverrideReport] = { [] },
-        takeBack: @escaping @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome = { _, _ in
-            .noCommands
+        overrides: @escaping @Sendable () async -> [OverrideReport] = { [] },
+        removeOverrides: @escaping @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome = { _, _ in
+            .unsupported
         },
         certificates: @escaping @Sendable () async -> [CertificateReport] = { [] },
-        renewCertificate: @escaping @Sendable (String) async -> CommandOutcome = { _ in .noCommands },
+        renewCertificate: @escaping @Sendable (String) async -> CommandOutcome = { _ in .unsupported },
         reload: @escaping @Sendable () async -> ReloadOutcome = { .unavailable("this node does not accept commands") },
         metrics: @escaping @Sendable () async -> [MetricFamily],
         readiness: @escaping @Sendable () -> ReadinessReport,
@@ -101,18 +101,18 @@ package struct AdminHandlers: Sendable {
         self.status = status
         self.pools = pools
         self.backends = backends
-        self.faults = faults
+        self.sourceErrors = sourceErrors
         self.members = members
         self.overview = overview
-        self.courses = courses
+        self.timeSeries = timeSeries
         self.override = override
         self.nodeDrain = nodeDrain
         self.forgetMember = forgetMember
         self.checkMembers = checkMembers
         self.additions = additions
-        self.list = list
-        self.decisions = decisions
-        self.takeBack = takeBack
+        self.changeBackendList = changeBackendList
+        self.overrides = overrides
+        self.removeOverrides = removeOverrides
         self.certificates = certificates
         self.renewCertificate = renewCertificate
         self.reload = reload

@@ -18,17 +18,17 @@ package enum AES256GCM {
     ///   - associatedData: Bytes that are authenticated but not encrypted.
     /// - Returns: The ciphertext followed by the tag; nil if the key or nonce has the wrong size.
     package static func seal(
-        _ plain: [UInt8],
+        _ plaintext: [UInt8],
         key: SymmetricKey,
         nonce: [UInt8],
-        authenticating authentic: [UInt8]
+        authenticating associatedData: [UInt8]
     ) -> [UInt8]? {
-        guard var state = begin(key: key, nonce: nonce, authentic) else { return nil }
-        return [UInt8](unsafeUninitializedCapacity: plain.count + tagSize) { buffer, written in
+        guard var state = begin(key: key, nonce: nonce, associatedData) else { return nil }
+        return [UInt8](unsafeUninitializedCapacity: plaintext.count + tagSize) { buffer, written in
             guard let start = buffer.baseAddress else { return }
-            nettle_gcm_aes256_encrypt(&state, plain.count, start, plain)
-            nettle_gcm_aes256_digest(&state, tagSize, start + plain.count)
-            written = plain.count + tagSize
+            nettle_gcm_aes256_encrypt(&state, plaintext.count, start, plaintext)
+            nettle_gcm_aes256_digest(&state, tagSize, start + plaintext.count)
+            written = plaintext.count + tagSize
         }
     }
 
@@ -37,26 +37,26 @@ package enum AES256GCM {
         _ sealed: ArraySlice<UInt8>,
         key: SymmetricKey,
         nonce: [UInt8],
-        authenticating authentic: [UInt8]
+        authenticating associatedData: [UInt8]
     ) -> [UInt8]? {
-        guard sealed.count >= tagSize, var state = begin(key: key, nonce: nonce, authentic) else { return nil }
+        guard sealed.count >= tagSize, var state = begin(key: key, nonce: nonce, associatedData) else { return nil }
         let count = sealed.count - tagSize
-        let plain = [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
+        let plaintext = [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
             guard let start = buffer.baseAddress else { return }
             sealed.withUnsafeBufferPointer { nettle_gcm_aes256_decrypt(&state, count, start, $0.baseAddress) }
             written = count
         }
         var tag = [UInt8](repeating: 0, count: tagSize)
         nettle_gcm_aes256_digest(&state, tagSize, &tag)
-        return areEqual(tag, Array(sealed.suffix(tagSize))) ? plain : nil
+        return constantTimeEqual(tag, Array(sealed.suffix(tagSize))) ? plaintext : nil
     }
 
-    private static func begin(key: SymmetricKey, nonce: [UInt8], _ authentic: [UInt8]) -> gcm_aes256_ctx? {
+    private static func begin(key: SymmetricKey, nonce: [UInt8], _ associatedData: [UInt8]) -> gcm_aes256_ctx? {
         guard key.bytes.count == keySize, nonce.count == nonceSize else { return nil }
         var state = gcm_aes256_ctx()
         nettle_gcm_aes256_set_key(&state, key.bytes)
         nettle_gcm_aes256_set_iv(&state, nonce.count, nonce)
-        nettle_gcm_aes256_update(&state, authentic.count, authentic)
+        nettle_gcm_aes256_update(&state, associatedData.count, associatedData)
         return state
     }
 }

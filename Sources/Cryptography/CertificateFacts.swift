@@ -11,7 +11,7 @@ package struct CertificateMetadata: Sendable, Equatable {
     /// The issuer's distinguished name, such as `CN=E7,O=Let's Encrypt,C=US`.
     package var issuer: String
     /// The authority key identifier; empty if absent.
-    package var authorityKey: [UInt8]
+    package var authorityKeyID: [UInt8]
     /// The serial number, including any leading zero byte.
     package var serial: [UInt8]
 
@@ -23,18 +23,18 @@ package struct CertificateMetadata: Sendable, Equatable {
         else { return nil }
         defer { gnutls_x509_crt_deinit(certificate) }
         guard
-            GnuTLSBytes.lend(pem, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
+            GnuTLSBytes.withDatum(pem, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
                 == GNUTLS_E_SUCCESS,
-            let identity = Self.identity({ gnutls_x509_crt_get_key_id(certificate, 0, $0, $1) }),
-            identity == Self.identity({ gnutls_x509_privkey_get_key_id(key.key, 0, $0, $1) })
+            let keyID = Self.readKeyID({ gnutls_x509_crt_get_key_id(certificate, 0, $0, $1) }),
+            keyID == Self.readKeyID({ gnutls_x509_privkey_get_key_id(key.key, 0, $0, $1) })
         else { return nil }
         notBefore = gnutls_x509_crt_get_activation_time(certificate)
         notAfter = gnutls_x509_crt_get_expiration_time(certificate)
         issuer = String(
-            decoding: GnuTLSBytes.take { gnutls_x509_crt_get_issuer_dn3(certificate, $0, 0) } ?? [],
+            decoding: GnuTLSBytes.takeDatum { gnutls_x509_crt_get_issuer_dn3(certificate, $0, 0) } ?? [],
             as: UTF8.self
         )
-        authorityKey = GnuTLSBytes.read { gnutls_x509_crt_get_authority_key_id(certificate, $0, $1, nil) } ?? []
+        authorityKeyID = GnuTLSBytes.read { gnutls_x509_crt_get_authority_key_id(certificate, $0, $1, nil) } ?? []
         serial = GnuTLSBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
         // The library returns one name after the other with its type, and an error after the last one.
         for index in UInt32(0)..<1_000 {
@@ -53,7 +53,7 @@ package struct CertificateMetadata: Sendable, Equatable {
     }
 
     /// The issuer's common name of the last certificate in a PEM chain, if any.
-    package static func chainEnd(of pem: [UInt8]) -> String? {
+    package static func topIssuerName(of pem: [UInt8]) -> String? {
         let mark = "-----BEGIN CERTIFICATE-----"
         var made: gnutls_x509_crt_t?
         guard let last = String(decoding: pem, as: UTF8.self).split(separator: mark).last,
@@ -62,14 +62,14 @@ package struct CertificateMetadata: Sendable, Equatable {
         defer { gnutls_x509_crt_deinit(certificate) }
         let text = Array("\(mark)\(last)".utf8)
         guard
-            GnuTLSBytes.lend(text, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
+            GnuTLSBytes.withDatum(text, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
                 == GNUTLS_E_SUCCESS
         else { return nil }
         return GnuTLSBytes.read { gnutls_x509_crt_get_issuer_dn_by_oid(certificate, "2.5.4.3", 0, 0, $0, $1) }
             .map { String(decoding: $0, as: UTF8.self) }
     }
 
-    private static func identity(_ read: (UnsafeMutablePointer<UInt8>?, UnsafeMutablePointer<Int>) -> CInt) -> [UInt8]?
+    private static func readKeyID(_ read: (UnsafeMutablePointer<UInt8>?, UnsafeMutablePointer<Int>) -> CInt) -> [UInt8]?
     {
         GnuTLSBytes.read { buffer, size in read(buffer?.assumingMemoryBound(to: UInt8.self), size) }
     }

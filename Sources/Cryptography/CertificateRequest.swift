@@ -25,6 +25,6 @@ package enum CertificateRequest {
             guard result == GNUTLS_E_SUCCESS else { return nil }
         }
         guard gnutls_x509_crq_sign2(request, key.key, GNUTLS_DIG_SHA256, 0) == GNUTLS_E_SUCCESS else { return nil }
-        return GnuTLSBytes.take { gnutls_x509_crq_export2(request, GNUTLS_X509_FMT_DER, $0) }
+        return GnuTLSBytes.takeDatum { gnutls_x509_crq_export2(request, GNUTLS_X509_FMT_DER, $0) }
     }
 }

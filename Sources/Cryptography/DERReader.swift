@@ -8,7 +8,7 @@ package struct DERReader {
     }
 
     /// The content of the next value if it has this tag.
-    package func next(tag: UInt8) -> ArraySlice<UInt8>? {
+    package func peek(tag: UInt8) -> ArraySlice<UInt8>? {
         var copy = self
         return copy.take(tag: tag)
     }

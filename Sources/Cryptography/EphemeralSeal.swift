@@ -29,17 +29,17 @@ package enum EphemeralSeal {
         package func open(_ sealed: [UInt8]) -> [UInt8]? {
             guard sealed.count >= keySize else { return nil }
             let other = Array(sealed.prefix(keySize))
-            guard let key = key(with: other, asker: publicKey, answerer: other) else { return nil }
+            guard let key = key(with: other, receiver: publicKey, sender: other) else { return nil }
             return AES256GCM.open(sealed[keySize...], key: key, nonce: nonce, authenticating: [])
         }
 
         /// The key that both sides derive; nil when the other side's public key is not safe.
-        fileprivate func key(with other: [UInt8], asker: [UInt8], answerer: [UInt8]) -> SymmetricKey? {
+        fileprivate func key(with other: [UInt8], receiver: [UInt8], sender: [UInt8]) -> SymmetricKey? {
             var shared = [UInt8](repeating: 0, count: keySize)
             nettle_curve25519_mul(&shared, secret, other)
             guard shared.contains(where: { $0 != 0 }) else { return nil }
             let secret = SymmetricKey(data: shared)
-            return HKDFSHA256.key(from: secret, salt: salt, info: asker + answerer, count: AES256GCM.keySize)
+            return HKDFSHA256.key(from: secret, salt: salt, info: receiver + sender, count: AES256GCM.keySize)
         }
     }
 
@@ -52,7 +52,7 @@ package enum EphemeralSeal {
     /// - Returns: The sender's public key followed by the ciphertext; nil for keys of the wrong size.
     package static func seal(_ plain: [UInt8], for publicKey: [UInt8], secret: [UInt8]) -> [UInt8]? {
         guard publicKey.count == keySize, let own = Offer(secret: secret),
-            let key = own.key(with: publicKey, asker: publicKey, answerer: own.publicKey),
+            let key = own.key(with: publicKey, receiver: publicKey, sender: own.publicKey),
             let sealed = AES256GCM.seal(plain, key: key, nonce: nonce, authenticating: [])
         else { return nil }
         return own.publicKey + sealed

@@ -36,7 +36,7 @@ package struct HMACSHA256: Sendable {
     }
 
     /// Returns the MAC of a message, ``SHA256/byteCount`` bytes long.
-    package func code(of bytes: [UInt8]) -> [UInt8] {
+    package func authenticationCode(of bytes: [UInt8]) -> [UInt8] {
         var state = keyed
         nettle_hmac_sha256_update(&state, bytes.count, bytes)
         return digest(of: SHA256.byteCount) { nettle_hmac_sha256_digest(&state, SHA256.byteCount, $0) }
@@ -55,14 +55,14 @@ package enum HKDFSHA256 {
     /// - Returns: The key.
     package static func key(from secret: SymmetricKey, salt: [UInt8], info: [UInt8], count: Int) -> SymmetricKey {
         precondition((0...255 * SHA256.byteCount).contains(count), "HKDF-SHA256 gives 8,160 bytes at most")
-        let extracted = HMACSHA256(key: SymmetricKey(data: salt)).code(of: secret.bytes)
+        let extracted = HMACSHA256(key: SymmetricKey(data: salt)).authenticationCode(of: secret.bytes)
         let expander = HMACSHA256(key: SymmetricKey(data: extracted))
         var key: [UInt8] = []
         var block: [UInt8] = []
         var number: UInt8 = 0
         while key.count < count {
             number += 1
-            block = expander.code(of: block + info + [number])
+            block = expander.authenticationCode(of: block + info + [number])
             key += block
         }
         return SymmetricKey(data: Array(key.prefix(count)))

@@ -3,7 +3,7 @@ import CGnuTLS
 /// Passes byte arrays to and from GnuTLS.
 enum GnuTLSBytes {
     /// Calls a closure with a read-only datum for the bytes.
-    static func lend<Result>(_ bytes: ArraySlice<UInt8>, _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
+    static func withDatum<Result>(_ bytes: ArraySlice<UInt8>, _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
         bytes.withUnsafeBufferPointer { buffer in
             var datum = gnutls_datum_t(
                 data: UnsafeMutablePointer(mutating: buffer.baseAddress),
@@ -13,12 +13,12 @@ enum GnuTLSBytes {
         }
     }
 
-    static func lend<Result>(_ bytes: [UInt8], _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
-        self.lend(bytes[...], use)
+    static func withDatum<Result>(_ bytes: [UInt8], _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
+        self.withDatum(bytes[...], use)
     }
 
     /// Copies and frees a datum that GnuTLS allocates; nil on failure.
-    static func take(_ make: (UnsafeMutablePointer<gnutls_datum_t>) -> CInt) -> [UInt8]? {
+    static func takeDatum(_ make: (UnsafeMutablePointer<gnutls_datum_t>) -> CInt) -> [UInt8]? {
         var datum = gnutls_datum_t()
         guard make(&datum) == GNUTLS_E_SUCCESS else { return nil }
         defer { apus_gnutls_release(datum) }

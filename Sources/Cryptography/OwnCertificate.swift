@@ -14,14 +14,14 @@ package enum SelfSignedCertificate {
         names: [CertificateName],
         key: SigningKey,
         validity: ClosedRange<Int>,
-        proof: [UInt8]? = nil
+        challengeDigest: [UInt8]? = nil
     ) -> [UInt8]? {
         var made: gnutls_x509_crt_t?
         guard let key = GnuTLSPrivateKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
             let certificate = made
         else { return nil }
         defer { gnutls_x509_crt_deinit(certificate) }
-        let title = "certificate pending"
+        let commonName = "certificate pending"
         let serial = [UInt8](SHA256.hash(Array(names.map(\.bytes).joined(separator: [32]))).prefix(8)).map {
             $0 & 0x7F | 1
         }
@@ -32,7 +32,7 @@ package enum SelfSignedCertificate {
             gnutls_x509_crt_set_activation_time(certificate, validity.lowerBound),
             gnutls_x509_crt_set_expiration_time(certificate, validity.upperBound),
             // The common name.
-            gnutls_x509_crt_set_dn_by_oid(certificate, "2.5.4.3", 0, title, UInt32(title.utf8.count)),
+            gnutls_x509_crt_set_dn_by_oid(certificate, "2.5.4.3", 0, commonName, UInt32(commonName.utf8.count)),
         ]
         for name in names {
             results.append(
@@ -45,14 +45,14 @@ package enum SelfSignedCertificate {
                 )
             )
         }
-        if let proof {
+        if let challengeDigest {
             // The critical acmeIdentifier extension, which holds an OCTET STRING.
-            let value = [4, UInt8(truncatingIfNeeded: proof.count)] + proof
+            let value = [4, UInt8(truncatingIfNeeded: challengeDigest.count)] + challengeDigest
             let identifier = "1.3.6.1.5.5.7.1.31"
             results.append(gnutls_x509_crt_set_extension_by_oid(certificate, identifier, value, value.count, 1))
         }
         results.append(gnutls_x509_crt_sign2(certificate, certificate, key.key, GNUTLS_DIG_SHA256, 0))
         guard results.allSatisfy({ $0 == GNUTLS_E_SUCCESS }) else { return nil }
-        return GnuTLSBytes.take { gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, $0) }
+        return GnuTLSBytes.takeDatum { gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, $0) }
     }
 }

@@ -19,8 +19,8 @@ package struct SigningKey: Sendable, Equatable {
     }
 
     /// Generates a key; nil if no randomness is available.
-    package static func make() -> SigningKey? {
-        guard let key = GnuTLSPrivateKey.make(), let pem = key.pem else { return nil }
+    package static func generate() -> SigningKey? {
+        guard let key = GnuTLSPrivateKey.generate(), let pem = key.pem else { return nil }
         return SigningKey(key, pem: pem)
     }
 
@@ -37,7 +37,7 @@ package struct SigningKey: Sendable, Equatable {
     package func signature(of message: [UInt8]) -> [UInt8]? {
         guard let signed = GnuTLSPrivateKey(pem: pem)?.signature(of: message) else { return nil }
         var (r, s) = (gnutls_datum_t(), gnutls_datum_t())
-        guard GnuTLSBytes.lend(signed, { gnutls_decode_rs_value($0, &r, &s) }) == GNUTLS_E_SUCCESS else { return nil }
+        guard GnuTLSBytes.withDatum(signed, { gnutls_decode_rs_value($0, &r, &s) }) == GNUTLS_E_SUCCESS else { return nil }
         let halves = [r, s].map { Array(UnsafeBufferPointer(start: $0.data, count: Int($0.size))) }
         apus_gnutls_release(r)
         apus_gnutls_release(s)
@@ -53,7 +53,7 @@ package struct SigningKey: Sendable, Equatable {
     }
 
     /// Compares in constant time.
-    package static func == (left: SigningKey, right: SigningKey) -> Bool { areEqual(left.pem, right.pem) }
+    package static func == (left: SigningKey, right: SigningKey) -> Bool { constantTimeEqual(left.pem, right.pem) }
 }
 
 /// Owns a GnuTLS private key.
@@ -70,11 +70,11 @@ final class GnuTLSPrivateKey {
 
     convenience init?(pem: [UInt8]) {
         self.init()
-        let result = GnuTLSBytes.lend(pem) { gnutls_x509_privkey_import2(key, $0, GNUTLS_X509_FMT_PEM, nil, 0) }
+        let result = GnuTLSBytes.withDatum(pem) { gnutls_x509_privkey_import2(key, $0, GNUTLS_X509_FMT_PEM, nil, 0) }
         guard result == GNUTLS_E_SUCCESS else { return nil }
     }
 
-    static func make() -> GnuTLSPrivateKey? {
+    static func generate() -> GnuTLSPrivateKey? {
         guard let made = GnuTLSPrivateKey() else { return nil }
         // The highest bit tells the library that this is the number of a curve and not a size in bits.
         let curve = 1 << 31 | UInt32(GNUTLS_ECC_CURVE_SECP256R1.rawValue)
@@ -83,7 +83,7 @@ final class GnuTLSPrivateKey {
     }
 
     var pem: [UInt8]? {
-        GnuTLSBytes.take {
+        GnuTLSBytes.takeDatum {
             gnutls_x509_privkey_export2_pkcs8(key, GNUTLS_X509_FMT_PEM, nil, UInt32(GNUTLS_PKCS_PLAIN.rawValue), $0)
         }
     }
@@ -110,8 +110,8 @@ final class GnuTLSPrivateKey {
         defer { gnutls_privkey_deinit(signer) }
         guard gnutls_privkey_import_x509(signer, key, 0) == GNUTLS_E_SUCCESS else { return nil }
         let flags = UInt32(GNUTLS_PRIVKEY_FLAG_REPRODUCIBLE.rawValue)
-        return GnuTLSBytes.take { signature in
-            GnuTLSBytes.lend(message) {
+        return GnuTLSBytes.takeDatum { signature in
+            GnuTLSBytes.withDatum(message) {
                 gnutls_privkey_sign_data2(signer, GNUTLS_SIGN_ECDSA_SHA256, flags, $0, signature)
             }
         }

@@ -10,11 +10,11 @@ package struct SymmetricKey: Sendable, Equatable {
 
     /// Compares in constant time.
     package static func == (left: SymmetricKey, right: SymmetricKey) -> Bool {
-        areEqual(left.bytes, right.bytes)
+        constantTimeEqual(left.bytes, right.bytes)
     }
 }
 
 /// Compares two secrets in time that depends only on their length.
-package func areEqual(_ left: [UInt8], _ right: [UInt8]) -> Bool {
+package func constantTimeEqual(_ left: [UInt8], _ right: [UInt8]) -> Bool {
     left.count == right.count && nettle_memeql_sec(left, right, left.count) != 0
 }

@@ -27,7 +27,7 @@ package final class TrustAnchors: @unchecked Sendable {
         else { return nil }
         (self.list, self.depth) = (list, depth)
         for certificate in known {
-            _ = GnuTLSBytes.lend(certificate.der) {
+            _ = GnuTLSBytes.withDatum(certificate.der) {
                 gnutls_x509_trust_list_add_trust_mem(list, $0, nil, GNUTLS_X509_FMT_DER, 0, 0)
             }
         }

@@ -26,7 +26,7 @@ package enum VerifyingKey: Sendable, Hashable {
     }
 
     /// Whether the key is long enough to be secure, and short enough for quick checks.
-    package var isSound: Bool {
+    package var hasAcceptableSize: Bool {
         switch self {
         case .rsa(let modulus, let exponent):
             (256...1_024).contains(modulus.drop { $0 == 0 }.count) && (1...8).contains(exponent.count)
@@ -43,11 +43,11 @@ package enum VerifyingKey: Sendable, Hashable {
     ///   - algorithm: The algorithm of the signature.
     /// - Returns: Whether it is valid; false also when the algorithm does not fit the key.
     package func isValid(_ signature: [UInt8], of message: [UInt8], by algorithm: SignatureAlgorithm) -> Bool {
-        guard isSound else { return false }
+        guard hasAcceptableSize else { return false }
         let digest = algorithm.digest(of: message)
         switch (self, algorithm.scheme) {
         case (.rsa(let modulus, let exponent), .pkcs1), (.rsa(let modulus, let exponent), .pss):
-            let info = algorithm.scheme == .pkcs1 ? Self.info(of: digest) : []
+            let info = algorithm.scheme == .pkcs1 ? Self.digestInfo(of: digest) : []
             return apus_rsa_verify(
                 modulus,
                 modulus.count,
@@ -70,7 +70,7 @@ package enum VerifyingKey: Sendable, Hashable {
     }
 
     /// The DER DigestInfo of a SHA-2 hash (RFC 8017 section 9.2).
-    private static func info(of digest: [UInt8]) -> [UInt8] {
+    private static func digestInfo(of digest: [UInt8]) -> [UInt8] {
         let size = UInt8(digest.count)
         let name: [UInt8] = [0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, size / 16 - 1]
         return [0x30, 17 + size, 0x30, 0x0D, 0x06, 0x09] + name + [0x05, 0x00, 0x04, size] + digest

@@ -31,16 +31,16 @@ extension Demo {
 
     /// Sends a command to the load generator and returns the report that acknowledges it.
     @discardableResult
-    func order(_ order: LoadGeneratorCommand) throws -> LoadResults {
+    func sendLoadCommand(_ command: LoadGeneratorCommand) throws -> LoadResults {
         guard let load else { throw DemoError.noTraffic }
-        load.give(order)
-        var answer: LoadResults?
+        load.send(command)
+        var response: LoadResults?
         _ = try wait(atMost: .seconds(5)) {
-            answer = load.takeAnswer()
-            return answer != nil
+            response = load.takeResponse()
+            return response != nil
         }
-        guard let answer else { throw DemoError.hangs(load.process.name) }
-        return answer
+        guard let response else { throw DemoError.hangs(load.process.name) }
+        return response
     }
 
     /// Reads child output for a while.
@@ -48,8 +48,8 @@ extension Demo {
     /// Throws if a child exited or the demo was interrupted.
     private func pump(_ time: Duration) throws {
         guard !Interrupt.isRequested else { throw DemoInterrupted() }
-        let talkers = backends.map(\.process) + (load.map { [$0.process] } ?? [])
-        var entries = talkers.map { pollfd(fd: $0.output, events: Int16(POLLIN), revents: 0) }
+        let reporters = backends.map(\.process) + (load.map { [$0.process] } ?? [])
+        var entries = reporters.map { pollfd(fd: $0.output, events: Int16(POLLIN), revents: 0) }
         let milliseconds = Int32(clamping: Int(time / .milliseconds(1)))
         poll(&entries, nfds_t(entries.count), milliseconds)
         for (index, backend) in backends.enumerated() {
@@ -57,8 +57,8 @@ extension Demo {
             evenness?.add(samples, of: index)
         }
         load?.read()
-        let all = talkers + (nodes + loners).compactMap(\.process)
-        if let ended = all.first(where: { $0.ending != nil }) {
+        let all = reporters + (nodes + standaloneNodes).compactMap(\.process)
+        if let ended = all.first(where: { $0.termination != nil }) {
             // A signal from the terminal may have reached the child first.
             guard !Interrupt.isRequested else { throw DemoInterrupted() }
             throw DemoError.endedEarly(ended.name, log: files.log(of: ended.name))
@@ -74,7 +74,7 @@ extension Demo {
         screen.draw(
             DemoView.Snapshot(
                 time: .now,
-                page: page,
+                dashboardURL: dashboardURL,
                 nodes: nodes.map(\.name),
                 observer: observer?.name ?? "-",
                 members: observer?.members() ?? [],
@@ -83,7 +83,7 @@ extension Demo {
                 load: load.report
             ),
             elapsed: .now - start,
-            story: story.lines
+            story: eventLog.lines
         )
     }
 }

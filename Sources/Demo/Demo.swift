@@ -16,21 +16,21 @@ package final class Demo {
     var backends: [DemoBackend] = []
     var nodes: [DemoNode]
     /// The unclustered nodes that run during the comparison.
-    var loners: [DemoNode] = []
+    var standaloneNodes: [DemoNode] = []
     /// Whether traffic goes to the cluster instead of the standalone nodes.
-    var isAtCluster = true
+    var isTargetingCluster = true
     var load: DemoLoadGenerator?
-    var story: DemoEventLog
+    var eventLog: DemoEventLog
     var screen: DemoScreen?
     var evenness: LoadEvenness?
     var comparison: DemoComparison?
     var start = ContinuousClock.now
 
     /// The backends to put in the nodes' configurations.
-    var places: [(kind: DemoBackendKind, port: Int)] { backends.map { ($0.kind, $0.port) } }
+    var backendPorts: [(kind: DemoBackendKind, port: Int)] { backends.map { ($0.kind, $0.port) } }
     /// The dashboard URL of the node that is never killed.
-    var page: String { nodes.last?.page ?? "" }
-    var nodesInUse: [DemoNode] { isAtCluster ? nodes : loners }
+    var dashboardURL: String { nodes.last?.dashboardURL ?? "" }
+    var nodesInUse: [DemoNode] { isTargetingCluster ? nodes : standaloneNodes }
 
     /// Runs the demo for a given time, or until it is interrupted.
     ///
@@ -53,7 +53,7 @@ package final class Demo {
         self.files = files
         keyFile = try files.write(clusterKey + "\n", to: "cluster.key")
         nodes = (1...Self.shares.count).map { DemoNode(name: "node-\($0)", files: files) }
-        story = DemoEventLog(start: .now, isPlain: true)
+        eventLog = DemoEventLog(start: .now, isPlain: true)
     }
 
     /// Runs until the script ends or a signal arrives.
@@ -65,7 +65,7 @@ package final class Demo {
             do {
                 try play()
             } catch is DemoInterrupted {
-                story.tell("interrupted: shutting down")
+                eventLog.log("interrupted: shutting down")
             }
             try finish()
         } catch {
@@ -93,21 +93,21 @@ package final class Demo {
         guard try wait(atMost: .seconds(10), until: { self.nodes.allSatisfy { self.seesAll($0) } }) != nil else {
             throw DemoError.notStarted("the cluster", log: nodes.map { files.log(of: $0.name) }.joined())
         }
-        Console.print("cluster dashboard: \(page)")
+        Console.print("cluster dashboard: \(dashboardURL)")
         let load = try DemoLoadGenerator(shares: Self.shares, directory: files.directory, log: files.logFile(of: "load"))
         self.load = load
-        try order(.ports(nodes.map(\.port)))
+        try sendLoadCommand(.ports(nodes.map(\.port)))
         start = .now
         let isLive = Console.isTerminal
-        story = DemoEventLog(start: start, isPlain: !isLive)
+        eventLog = DemoEventLog(start: start, isPlain: !isLive)
         if isLive { screen = DemoScreen() }
-        try order(.rate(Self.rate))
+        try sendLoadCommand(.rate(Self.rate))
     }
 
     /// Starts a node that joins the running ones, and waits until it is gossiping.
     func startMember(_ node: DemoNode) throws {
         let seeds = nodes.filter { $0 !== node && $0.process != nil }.compactMap(\.gossipAddress)
-        try node.start(places, cluster: .init(keyFile: keyFile, seeds: seeds))
+        try node.start(backendPorts, cluster: .init(keyFile: keyFile, seeds: seeds))
         guard try wait(atMost: .seconds(15), until: { node.isGossiping() }) != nil else {
             throw DemoError.notStarted(node.name, log: files.log(of: node.name))
         }
@@ -127,24 +127,24 @@ package final class Demo {
     // MARK: Playing
 
     private func play() throws {
-        story.tell("clients send \(Self.rate) requests a second, \(Self.sharesText) of them to \(Self.namesText)")
+        eventLog.log("clients send \(Self.rate) requests a second, \(Self.sharesText) of them to \(Self.namesText)")
         if !script.omitted.isEmpty {
             let titles = script.omitted.map(\.title).joined(separator: "; ")
-            story.tell("left out, since --seconds is too short for it: \(titles)")
+            eventLog.log("left out, since --seconds is too short for it: \(titles)")
         }
         var due = start + script.lead
         try hold(until: due)
         repeat {
             for slot in script.slots {
                 due += slot.length
-                switch slot.act {
+                switch slot.scenario {
                 case .weight: try playWeight(until: due)
                 case .drain: try playDrain(until: due)
                 case .kill: try playKill(until: due)
                 case .comparison: try playComparison(until: due)
                 }
                 // A scenario that overran does not shorten the next one, except for the last.
-                if slot.act == .kill || script.repeats { due = max(due, .now) }
+                if slot.scenario == .kill || script.repeats { due = max(due, .now) }
             }
         } while script.repeats
     }
@@ -160,24 +160,24 @@ package final class Demo {
         let elapsed = ContinuousClock.now - start
         var failed: [ChildProcess] = []
         func expectEnd(_ process: ChildProcess, within limit: Duration) {
-            if process.waitForEnd(until: .now + limit) != .exited(0) { failed.append(process) }
+            if process.waitForExit(until: .now + limit) != .exited(0) { failed.append(process) }
         }
         if let load {
-            load.give(.end)
+            load.send(.end)
             expectEnd(load.process, within: .seconds(12))
             load.readToEnd()
         }
-        for node in nodes + loners { node.process?.send(signal: SIGTERM) }
-        for node in nodes + loners {
+        for node in nodes + standaloneNodes { node.process?.send(signal: SIGTERM) }
+        for node in nodes + standaloneNodes {
             guard let process = node.process else { continue }
             // A node that is still starting has no SIGTERM handler yet.
-            if !node.isServing, process.waitForEnd(until: .now + .seconds(15)) == .killed(signal: SIGTERM) { continue }
+            if !node.isServing, process.waitForExit(until: .now + .seconds(15)) == .killed(signal: SIGTERM) { continue }
             expectEnd(process, within: .seconds(15))
         }
         for backend in backends { backend.process.closeInput() }
         for backend in backends { expectEnd(backend.process, within: .seconds(5)) }
         for backend in backends { backend.readToEnd() }
-        if screen != nil { for line in story.lines { Console.print(line) } }
+        if screen != nil { for line in eventLog.lines { Console.print(line) } }
         let report = load?.report ?? LoadResults()
         let summary = DemoSummary(
             load: report,
@@ -190,17 +190,17 @@ package final class Demo {
         if !failed.isEmpty {
             throw DemoError.endedBadly(failed.map(\.name), log: failed.map { files.log(of: $0.name) }.joined())
         }
-        guard report.answered > report.answers[4] else { throw DemoError.noTraffic }
+        guard report.responseCount > report.responses[4] else { throw DemoError.noTraffic }
     }
 
     /// Stops all processes immediately after a failure.
     private func abandon() {
-        load?.give(.end)
+        load?.send(.end)
         load?.process.closeInput()
-        let others = (nodes + loners).compactMap(\.process) + backends.map(\.process)
+        let others = (nodes + standaloneNodes).compactMap(\.process) + backends.map(\.process)
         for process in others { process.closeInput() }
         let deadline = ContinuousClock.now + .seconds(3)
-        for process in others + [load?.process].compactMap({ $0 }) { _ = process.waitForEnd(until: deadline) }
+        for process in others + [load?.process].compactMap({ $0 }) { _ = process.waitForExit(until: deadline) }
     }
 }
 

@@ -15,7 +15,7 @@ final class DemoEventLog {
     /// The maximum number of retained lines, since the demo may run indefinitely.
     private static let linesMax = 1_000
 
-    func tell(_ text: String) {
+    func log(_ text: String) {
         let tenths = Int(((ContinuousClock.now - start).inSeconds * 10).rounded())
         let time = "\(tenths / 10).\(tenths % 10)"
         let line = String(repeating: " ", count: max(0, 6 - time.count)) + "\(time) s  \(text)"

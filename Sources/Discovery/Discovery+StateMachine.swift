@@ -17,14 +17,14 @@ extension Discovery {
         ///
         /// If it failed, `fromPeers` has the list from other members.
         enum Completion: Sendable {
-            case host(String, DiscoveryResult<ScopedAddress>, told: AgedList<ScopedAddress>? = nil)
-            case service(String, DiscoveryResult<ServiceRecord>, told: AgedList<ServiceRecord>? = nil)
+            case host(String, DiscoveryResult<ScopedAddress>, fromPeers: AgedList<ScopedAddress>? = nil)
+            case service(String, DiscoveryResult<ServiceRecord>, fromPeers: AgedList<ServiceRecord>? = nil)
             case file(String, DiscoveryResult<BackendListEntry>)
             case remote(
                 RemoteListKey,
                 DiscoveryResult<BackendListEntry>,
                 interval: Duration,
-                told: AgedList<BackendListEntry>? = nil
+                fromPeers: AgedList<BackendListEntry>? = nil
             )
             case family(Endpoint, DiscoveryResult<AddressFamily>)
         }
@@ -35,12 +35,12 @@ extension Discovery {
             /// The pool's index in the configuration.
             var index: Int
             /// Whether the pool cannot use Unix socket backends.
-            var refusesUnixSockets: Bool
+            var rejectsUnixSockets: Bool
             /// Backends that operators added or removed.
             var additions: [BackendAddition] = []
             var backends: [Pool.Backend] = []
             /// The backends that were last reported to the caller; nil for none.
-            var told: [Pool.Backend]?
+            var reportedBackends: [Pool.Backend]?
             var omitted: [String] = []
             /// The backends made from hosts with several addresses.
             var expansions: [Endpoint: HostExpansion] = [:]
@@ -49,7 +49,7 @@ extension Discovery {
             /// Whether all required lists were ever loaded.
             var wasComplete = false
             /// When a connection to a backend last failed.
-            var failed: ContinuousClock.Instant?
+            var lastFailure: ContinuousClock.Instant?
 
             /// The pool as the data plane gets it.
             var withBackends: Pool {
@@ -60,9 +60,9 @@ extension Discovery {
         }
 
         /// Connection failures closer together than this are ignored, because an outage causes many.
-        private static let failuresInterval = Duration.milliseconds(50)
+        private static let minFailureInterval = Duration.milliseconds(50)
         /// How long a pool keeps its backends while hosts of the new ones are looked up: otherwise it could be empty meanwhile.
-        private static let partialPatience = Duration.seconds(3)
+        private static let partialGracePeriod = Duration.seconds(3)
 
         /// The lists that pools need, as far as they are known.
         private(set) var lists: DiscoveredLists
@@ -71,7 +71,7 @@ extension Discovery {
         private var configured: ChunkedList<Pool> = []
         private var reported: ChunkedList<Pool> = []
         /// Indices of the pools that serve UDP.
-        private var forDatagrams: Set<Int> = []
+        private var udpPools: Set<Int> = []
         private var additions: [String: [BackendAddition]] = [:]
         /// The pools that use each supplied list, by list name.
         private var suppliedPools: [String: [String]] = [:]
@@ -95,7 +95,7 @@ extension Discovery.StateMachine {
     mutating func apply(_ configuration: Configuration, at now: ContinuousClock.Instant) {
         lists.apply(configuration.resolver)
         let (next, datagrams) = (configuration.pools, configuration.datagramPools)
-        let repurposed = datagrams.symmetricDifference(forDatagrams).filter { $0 < next.count }
+        let repurposed = datagrams.symmetricDifference(udpPools).filter { $0 < next.count }
         let indices = repurposed.union(next.indices(differingFrom: configured)).sorted()
         let names = Set(indices.map { next[$0].name })
         for index in indices.filter({ $0 < configured.count }) + configured.indices.dropFirst(next.count) {
@@ -106,22 +106,22 @@ extension Discovery.StateMachine {
             }
             guard !names.contains(name) else { continue }
             pools[name] = nil
-            need(RequiredLists(), for: name, at: now)
+            setRequired(RequiredLists(), for: name, at: now)
         }
-        (configured, forDatagrams) = (next, datagrams)
-        reported.shorten(to: next.count)
+        (configured, udpPools) = (next, datagrams)
+        reported.truncate(to: next.count)
         for index in indices { watch(next[index], at: index) }
         // The caller waits for the first results and takes the backends found by then, even if incomplete.
-        for name in stale { pools[name]?.told = nil }
+        for name in stale { pools[name]?.reportedBackends = nil }
     }
 
     private mutating func watch(_ pool: Pool, at index: Int) {
         for list in pool.suppliedLists { suppliedPools[list, default: []].append(pool.name) }
-        let (known, refusesUnixSockets) = (pools[pool.name], pool.needsAddresses || forDatagrams.contains(index))
+        let (known, rejectsUnixSockets) = (pools[pool.name], pool.needsAddresses || udpPools.contains(index))
         // An unchanged pool becomes stale only when its lists change.
-        if known?.pool != pool || known?.refusesUnixSockets != refusesUnixSockets { stale.insert(pool.name) }
-        var watched = known ?? WatchedPool(pool: pool, index: index, refusesUnixSockets: refusesUnixSockets)
-        (watched.pool, watched.index, watched.refusesUnixSockets) = (pool, index, refusesUnixSockets)
+        if known?.pool != pool || known?.rejectsUnixSockets != rejectsUnixSockets { stale.insert(pool.name) }
+        var watched = known ?? WatchedPool(pool: pool, index: index, rejectsUnixSockets: rejectsUnixSockets)
+        (watched.pool, watched.index, watched.rejectsUnixSockets) = (pool, index, rejectsUnixSockets)
         watched.additions = additions[pool.name] ?? []
         pools[pool.name] = watched
         reported.put(watched.withBackends, at: index)
@@ -155,9 +155,9 @@ extension Discovery.StateMachine {
     }
 
     /// Returns the pools whose backends have changed; the changes count as reported from then on.
-    mutating func tellChanges() -> [PoolChange] {
+    mutating func takeChanges() -> [PoolChange] {
         changed.sorted().compactMap { name in
-            let before = pools[name]?.told ?? []
+            let before = pools[name]?.reportedBackends ?? []
             return report(name).map { PoolChange($0, before: before) }
         }
     }
@@ -166,19 +166,19 @@ extension Discovery.StateMachine {
     func configuredPool(_ name: String) -> Pool? { pools[name]?.pool }
 
     /// A pool's backends without operator overrides, or nil if the pool is not watched.
-    func ownBackends(of name: String) -> [Pool.Backend]? {
+    func backendsWithoutOverrides(of name: String) -> [Pool.Backend]? {
         pools[name].map { watched in
             PoolComposition(
                 watched.pool,
                 additions: [],
                 lists: lists,
-                refusesUnixSockets: watched.refusesUnixSockets
+                rejectsUnixSockets: watched.rejectsUnixSockets
             ).backends
         }
     }
 
     /// Whether all backends are up to date and every list has a lookup result.
-    var isSettled: Bool { stale.isEmpty && lists.areKnown }
+    var isSettled: Bool { stale.isEmpty && lists.allHaveResults }
 
     /// The lists that no node has loaded yet, or the names of pools that are still being composed for the first time.
     var unread: [String] {
@@ -199,7 +199,7 @@ extension Discovery.StateMachine {
     private mutating func report(_ name: String) -> Pool? {
         changed.remove(name)
         guard let watched = pools[name] else { return nil }
-        pools[name]?.told = watched.backends
+        pools[name]?.reportedBackends = watched.backends
         reported[watched.index] = watched.withBackends
         return watched.withBackends
     }
@@ -228,7 +228,7 @@ extension Discovery.StateMachine {
             var needs = RequiredLists()
             for source in watched.pool.sources {
                 switch source.kind {
-                case .services(let service): needs.services.insert(service.lowercased())
+                case .srvRecords(let service): needs.services.insert(service.lowercased())
                 case .file(let path): needs.files.insert(path)
                 case .url(let list): needs.remote.insert(RemoteListKey(pool: name, name: list.name))
                 case .supplied: break
@@ -238,17 +238,17 @@ extension Discovery.StateMachine {
                 watched.pool,
                 additions: watched.additions,
                 lists: lists,
-                refusesUnixSockets: watched.refusesUnixSockets,
+                rejectsUnixSockets: watched.rejectsUnixSockets,
                 before: watched.expansions,
                 count: watched.backends.count
             )
             pools[name]?.expansions = composed.expansions
             (needs.hosts, needs.families) = (composed.hosts, composed.families)
-            need(needs, for: name, at: now)
+            setRequired(needs, for: name, at: now)
             if lists.unread(of: name).isEmpty, !composed.isPartial { pools[name]?.wasComplete = true }
             let since = composed.isPartial ? watched.isPartialSince ?? now : nil
             pools[name]?.isPartialSince = since
-            if let since, watched.told != nil, now - since < Self.partialPatience {
+            if let since, watched.reportedBackends != nil, now - since < Self.partialGracePeriod {
                 waiting.insert(name)
                 continue
             }
@@ -256,25 +256,25 @@ extension Discovery.StateMachine {
             pools[name]?.omitted = composed.omitted
             // Keep an equal array, so that it shares storage with the data plane's.
             if composed.backends != watched.backends { pools[name]?.backends = composed.backends }
-            if composed.backends == watched.told { changed.remove(name) } else { changed.insert(name) }
+            if composed.backends == watched.reportedBackends { changed.remove(name) } else { changed.insert(name) }
         }
         stale = waiting
         return news
     }
 
-    private mutating func need(_ needs: RequiredLists, for pool: String, at now: ContinuousClock.Instant) {
-        lists.hosts.need(needs.hosts, for: pool, at: now)
-        lists.services.need(needs.services, for: pool, at: now)
-        lists.files.need(needs.files, for: pool, at: now)
-        lists.remote.need(needs.remote, for: pool, at: now)
-        lists.families.need(needs.families, for: pool, at: now)
+    private mutating func setRequired(_ needs: RequiredLists, for pool: String, at now: ContinuousClock.Instant) {
+        lists.hosts.setRequired(needs.hosts, for: pool, at: now)
+        lists.services.setRequired(needs.services, for: pool, at: now)
+        lists.files.setRequired(needs.files, for: pool, at: now)
+        lists.remote.setRequired(needs.remote, for: pool, at: now)
+        lists.families.setRequired(needs.families, for: pool, at: now)
     }
 
     /// The lookups to begin now, at most `limit` of each kind.
     mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Lookup] {
         let families = lists.families.begin(at: now, limit: limit).map { endpoint -> Lookup in
             guard case .host(let host, _) = endpoint else { return .family(endpoint, []) }
-            return .family(endpoint, lists.hosts[host]?.held.values ?? [])
+            return .family(endpoint, lists.hosts[host]?.cached.values ?? [])
         }
         return lists.hosts.begin(at: now, limit: limit).map(Lookup.host)
             + lists.services.begin(at: now, limit: limit).map(Lookup.service)
@@ -291,60 +291,60 @@ extension Discovery.StateMachine {
     ///
     /// - Returns: An event to log, with the affected pools.
     mutating func receive(
-        _ answer: Completion,
+        _ result: Completion,
         at now: ContinuousClock.Instant,
-        chance: Double
+        jitter: Double
     ) -> (news: DiscoveryEvent, pools: Set<String>)? {
         let outcome: LookupEffects
         let pools: Set<String>?
-        switch answer {
-        case .host(let name, let answer, let told):
-            outcome = lists.hosts.receive(answer, or: told, for: name, at: now, chance: chance)
+        switch result {
+        case .host(let name, let result, let fromPeers):
+            outcome = lists.hosts.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
             pools = lists.hosts[name]?.pools
-        case .service(let name, let answer, let told):
-            outcome = lists.services.receive(answer, or: told, for: name, at: now, chance: chance)
+        case .service(let name, let result, let fromPeers):
+            outcome = lists.services.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
             pools = lists.services[name]?.pools
-        case .file(let path, let answer):
-            outcome = lists.files.receive(answer, for: path, at: now, chance: chance)
+        case .file(let path, let result):
+            outcome = lists.files.receive(result, for: path, at: now, jitter: jitter)
             pools = lists.files[path]?.pools
-        case .remote(let place, let answer, let interval, let told):
+        case .remote(let listKey, let result, let interval, let fromPeers):
             let bounds = min(.seconds(1), interval)...interval
-            outcome = lists.remote.receive(answer, or: told, for: place, at: now, chance: chance, interval: bounds)
-            pools = lists.remote[place]?.pools
-        case .family(let endpoint, let answer):
+            outcome = lists.remote.receive(result, or: fromPeers, for: listKey, at: now, jitter: jitter, interval: bounds)
+            pools = lists.remote[listKey]?.pools
+        case .family(let endpoint, let result):
             // Unreachable hosts are reported by health checks, not here.
-            stale.formUnion(lists.families.receive(answer, for: endpoint, at: now, chance: chance).pools)
+            stale.formUnion(lists.families.receive(result, for: endpoint, at: now, jitter: jitter).pools)
             return nil
         }
         stale.formUnion(outcome.pools)
-        return outcome.news.map { ($0, pools ?? []) }
+        return outcome.event.map { ($0, pools ?? []) }
     }
 
     /// Refetches URL lists immediately, because a reload changed their settings.
-    mutating func hurry(_ places: [RemoteListKey], at now: ContinuousClock.Instant) {
-        for place in places { lists.remote.hurry(place, at: now) }
+    mutating func refreshSoon(_ listKeys: [RemoteListKey], at now: ContinuousClock.Instant) {
+        for listKey in listKeys { lists.remote.refreshSoon(listKey, at: now) }
     }
 
     /// A connection to a backend has failed: looks up its name again soon, since it may have moved.
     ///
     /// `backend` is nil when no address of a backend was found: then lists without any entry are looked up again.
-    mutating func failed(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
-        guard let watched = pools[name], watched.failed.map({ now - $0 >= Self.failuresInterval }) ?? true else {
+    mutating func connectionFailed(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
+        guard let watched = pools[name], watched.lastFailure.map({ now - $0 >= Self.minFailureInterval }) ?? true else {
             return
         }
         guard let backend else {
-            pools[name]?.failed = now
-            lists.hosts.hurryEmpty(of: name, at: now)
-            lists.services.hurryEmpty(of: name, at: now)
+            pools[name]?.lastFailure = now
+            lists.hosts.refreshEmptySoon(of: name, at: now)
+            lists.services.refreshEmptySoon(of: name, at: now)
             return
         }
         guard case .host(let host, let port)? = watched.backends.first(where: { $0.name == backend })?.address
         else { return }
-        pools[name]?.failed = now
-        lists.hosts.hurry(host.lowercased(), at: now)
-        lists.families.hurry(.host(host.lowercased(), port: port), at: now)
+        pools[name]?.lastFailure = now
+        lists.hosts.refreshSoon(host.lowercased(), at: now)
+        lists.families.refreshSoon(.host(host.lowercased(), port: port), at: now)
         for source in watched.pool.sources {
-            if case .services(let service) = source.kind { lists.services.hurry(service.lowercased(), at: now) }
+            if case .srvRecords(let service) = source.kind { lists.services.refreshSoon(service.lowercased(), at: now) }
         }
     }
 }
@@ -358,7 +358,7 @@ extension Pool {
     /// Whether its health check or TLS settings need backends with a host and a port.
     fileprivate var needsAddresses: Bool {
         self.healthCheck?.port != nil
-            || self.tls?.verifies == true && self.tls?.serverName == nil && self.tls?.asksForHosts == false
+            || self.tls?.verifies == true && self.tls?.serverName == nil && self.tls?.usesRequestHostForSNI == false
     }
 }
 

@@ -14,22 +14,22 @@ package final class Discovery: Sendable {
     /// The interval at which changes are batched and reported.
     private static let changeInterval = Duration.milliseconds(200)
     /// The delay before, and between, queries to peers for a list that was never loaded.
-    private static let memberPause = Duration.milliseconds(500)
+    private static let peerQueryDelay = Duration.milliseconds(500)
     /// The maximum number of lookups of one kind that begin at a time; others follow a moment later.
-    private static let limit = 256
+    private static let maxLookupsPerTick = 256
     /// The maximum number of backends that a log line names.
-    private static let shownLimit = 10
+    private static let maxLoggedBackends = 10
 
     private let lookup: any NameLookup
     private let files = BackendFileWatcher()
     private let remote: RemoteListFetcher
     private let logger: Logger
     /// How long startup or reload waits for first results, so that an unresponsive DNS server cannot block it.
-    private let patience: Duration
+    private let initialLookupTimeout: Duration
     let state = Mutex(StateMachine())
     private let members = Mutex<PeerListQueries?>(nil)
     /// The randomly seeded state of ``jitter``.
-    private let turn = Atomic<UInt64>(.random(in: 0 ... .max))
+    private let jitterState = Atomic<UInt64>(.random(in: 0 ... .max))
 
     /// Creates an instance without starting any lookups.
     ///
@@ -42,16 +42,16 @@ package final class Discovery: Sendable {
         lookup: any NameLookup,
         fetching fetch: @escaping ListFetch = { _, _ in .failed(reason: "fetching is disabled") },
         logger: Logger,
-        patience: Duration = .seconds(3)
+        initialLookupTimeout: Duration = .seconds(3)
     ) {
         self.lookup = lookup
         remote = RemoteListFetcher(fetching: fetch)
         self.logger = logger
-        self.patience = patience
+        self.initialLookupTimeout = initialLookupTimeout
     }
 
     /// The pools of a configuration as they are before anything is looked up.
-    package func draft(_ configuration: Configuration) -> Configuration {
+    package func unresolved(_ configuration: Configuration) -> Configuration {
         // Lookups may begin from now on.
         _ = remote.apply(configuration)
         return state.withLock { state in
@@ -70,10 +70,10 @@ package final class Discovery: Sendable {
         let changed = remote.apply(configuration)
         state.withLock { state in
             state.apply(configuration, at: .now)
-            state.hurry(changed, at: .now)
+            state.refreshSoon(changed, at: .now)
         }
         files.keep(configuration.backendFiles)
-        let end = ContinuousClock.now + patience
+        let end = ContinuousClock.now + initialLookupTimeout
         repeat {
             advance()
             if state.withLock({ $0.isSettled }) || .now >= end { break }
@@ -102,29 +102,29 @@ package final class Discovery: Sendable {
 
     /// The addresses of a host that a pool needs, for other nodes; nil when they are not known.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
-        state.withLock { $0.lists.hosts[host]?.held.aged(at: .now) }
+        state.withLock { $0.lists.hosts[host]?.cached.aged(at: .now) }
     }
 
     /// The SRV records of a name that a pool needs, for other nodes; nil when they are not known.
     package func services(of name: String) -> AgedList<ServiceRecord>? {
-        state.withLock { $0.lists.services[name]?.held.aged(at: .now) }
+        state.withLock { $0.lists.services[name]?.cached.aged(at: .now) }
     }
 
     /// The backend list from the first URL that `matches` selects, for other nodes.
     ///
     /// Nil if unknown.
-    package func backends(at isMeant: (RemoteListKey) -> Bool) -> AgedList<BackendListEntry>? {
-        guard let place = remote.places.first(where: isMeant) else { return nil }
-        return state.withLock { $0.lists.remote[place]?.held.aged(at: .now) }
+    package func backends(at matches: (RemoteListKey) -> Bool) -> AgedList<BackendListEntry>? {
+        guard let listKey = remote.listKeys.first(where: matches) else { return nil }
+        return state.withLock { $0.lists.remote[listKey]?.cached.aged(at: .now) }
     }
 
     /// A pool's backends without operator overrides, or nil for an unknown pool.
-    package func ownBackends(of pool: String) -> [Pool.Backend]? { state.withLock { $0.ownBackends(of: pool) } }
+    package func backendsWithoutOverrides(of pool: String) -> [Pool.Backend]? { state.withLock { $0.backendsWithoutOverrides(of: pool) } }
 
     /// Runs discovery until the task is cancelled.
     ///
     /// - Parameter changed: Called, never concurrently, when ``takeChanges()`` has changes to return.
-    package func run(telling changed: @escaping @Sendable () async -> Void) async {
+    package func run(onChange changed: @escaping @Sendable () async -> Void) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 while (try? await Task.sleep(for: self.interval)) != nil { self.advance() }
@@ -139,13 +139,13 @@ package final class Discovery: Sendable {
 
     /// Returns the pools whose backends have changed since the last call.
     package func takeChanges() -> [Pool] {
-        let changes = state.withLock { $0.tellChanges() }
+        let changes = state.withLock { $0.takeChanges() }
         for change in changes {
             var metadata: Logger.Metadata = ["pool": "\(change.pool.name)"]
-            for (key, names) in [("came", change.came), ("left", change.left), ("changed", change.altered)]
+            for (key, names) in [("came", change.added), ("left", change.removed), ("changed", change.updated)]
             where !names.isEmpty {
-                let more = names.count > Self.shownLimit ? ", ..." : ""
-                metadata[key] = "\(names.prefix(Self.shownLimit).joined(separator: ", "))\(more)"
+                let more = names.count > Self.maxLoggedBackends ? ", ..." : ""
+                metadata[key] = "\(names.prefix(Self.maxLoggedBackends).joined(separator: ", "))\(more)"
             }
             logger.notice("pool backends changed", metadata: metadata)
         }
@@ -156,7 +156,7 @@ package final class Discovery: Sendable {
     ///
     /// `backend` is nil when no address of a backend was found: then names without any address are looked up again.
     package func failedToConnect(pool: String, backend: String?) {
-        state.withLock { $0.failed(pool: pool, backend: backend, at: .now) }
+        state.withLock { $0.connectionFailed(pool: pool, backend: backend, at: .now) }
     }
 
     /// The names of lists that pools need and that neither this node nor another has ever read; nil when pools need no list.
@@ -171,85 +171,85 @@ package final class Discovery: Sendable {
 
     /// Updates the pools' backends from the known lists, and begins the lookups that are due.
     private func advance() {
-        let (omitted, looks, paths) = state.withLock { state in
+        let (omitted, requests, paths) = state.withLock { state in
             let now = ContinuousClock.now
-            return (state.compose(at: now), state.begin(at: now, limit: Self.limit), state.beginFiles(at: now))
+            return (state.compose(at: now), state.begin(at: now, limit: Self.maxLookupsPerTick), state.beginFiles(at: now))
         }
         for (pool, backends) in omitted {
-            let names = backends.prefix(Self.shownLimit).joined(separator: "; ")
+            let names = backends.prefix(Self.maxLoggedBackends).joined(separator: "; ")
             logger.error("backends omitted from pool", metadata: ["pool": "\(pool)", "backends": "\(names)"])
         }
-        for look in looks { Task { receive(await answer(to: look)) } }
-        files.look(at: paths) { path, answer in self.receive(.file(path, answer)) }
+        for request in requests { Task { receive(await perform(to: request)) } }
+        files.check(at: paths) { path, result in self.receive(.file(path, result)) }
     }
 
-    private func answer(to look: StateMachine.Lookup) async -> StateMachine.Completion {
-        switch look {
+    private func perform(to request: StateMachine.Lookup) async -> StateMachine.Completion {
+        switch request {
         case .host(let name):
-            let isNew = state.withLock { $0.lists.hosts[name]?.held.wasRead != true }
-            let (answer, told) = await first(isNew: isNew) { [lookup] in
+            let isNew = state.withLock { $0.lists.hosts[name]?.cached.wasRead != true }
+            let (result, fromPeers) = await lookUpWithPeerFallback(isNew: isNew) { [lookup] in
                 await lookup.addresses(of: name)
             } or: {
                 await $0.addresses(name)
             }
-            return .host(name, answer, told: told)
+            return .host(name, result, fromPeers: fromPeers)
         case .service(let name):
-            let isNew = state.withLock { $0.lists.services[name]?.held.wasRead != true }
-            let (answer, told) = await first(isNew: isNew) { [lookup] in
+            let isNew = state.withLock { $0.lists.services[name]?.cached.wasRead != true }
+            let (result, fromPeers) = await lookUpWithPeerFallback(isNew: isNew) { [lookup] in
                 await lookup.services(of: name)
             } or: {
                 await $0.services(name)
             }
-            return .service(name, answer, told: told)
-        case .remote(let place):
-            let (answer, interval) = await remote.look(at: place)
-            guard case .failed = answer else { return .remote(place, answer, interval: interval) }
-            let told = await members.withLock { $0 }?.backends(place)
-            return .remote(place, answer, interval: interval, told: told)
+            return .service(name, result, fromPeers: fromPeers)
+        case .remote(let listKey):
+            let (result, interval) = await remote.refresh(at: listKey)
+            guard case .failed = result else { return .remote(listKey, result, interval: interval) }
+            let fromPeers = await members.withLock { $0 }?.backends(listKey)
+            return .remote(listKey, result, interval: interval, fromPeers: fromPeers)
         case .family(let endpoint, let addresses):
-            return .family(endpoint, await AddressFamilyProbe.answer(endpoint, addresses))
+            return .family(endpoint, await AddressFamilyProbe.probe(endpoint, addresses))
         }
     }
 
     /// Queries DNS, falling back to peers on failure.
     ///
     /// `isNew`: Whether the list was never loaded. If so, peers race a slow DNS server, because startup is waiting.
-    private func first<Value>(
+    private func lookUpWithPeerFallback<Value>(
         isNew: Bool,
-        _ ask: @escaping @Sendable () async -> DiscoveryResult<Value>,
-        or askMembers: @escaping @Sendable (PeerListQueries) async -> AgedList<Value>?
+        _ query: @escaping @Sendable () async -> DiscoveryResult<Value>,
+        or queryPeers: @escaping @Sendable (PeerListQueries) async -> AgedList<Value>?
     ) async -> (DiscoveryResult<Value>, AgedList<Value>?) {
         let members = members.withLock { $0 }
         @Sendable func both() async -> (DiscoveryResult<Value>, AgedList<Value>?) {
-            let answer = await ask()
-            guard case .failed = answer, let members else { return (answer, nil) }
-            return (answer, await askMembers(members))
+            let result = await query()
+            guard case .failed = result, let members else { return (result, nil) }
+            return (result, await queryPeers(members))
         }
         guard isNew, let members else { return await both() }
         let (answers, first) = AsyncStream.makeStream(of: (DiscoveryResult<Value>, AgedList<Value>?).self)
         Task { first.yield(await both()) }
         let others = Task {
-            while (try? await Task.sleep(for: Self.memberPause)) != nil {
-                guard let told = await askMembers(members) else { continue }
-                first.yield((.failed(reason: "no name server has answered yet"), told))
+            while (try? await Task.sleep(for: Self.peerQueryDelay)) != nil {
+                guard let fromPeers = await queryPeers(members) else { continue }
+                first.yield((.failed(reason: "no name server has answered yet"), fromPeers))
                 return
             }
         }
         defer { others.cancel() }
-        for await answer in answers { return answer }
+        for await result in answers { return result }
         return (.failed(reason: "the lookup was cancelled"), nil)
     }
 
-    private func receive(_ answer: StateMachine.Completion) {
-        guard let (news, pools) = state.withLock({ $0.receive(answer, at: .now, chance: chance) }) else { return }
-        var metadata: Logger.Metadata = ["pool": "\(pools.sorted().joined(separator: ", "))", "list": "\(answer.name)"]
-        switch news {
+    private func receive(_ result: StateMachine.Completion) {
+        guard let (event, pools) = state.withLock({ $0.receive(result, at: .now, jitter: jitter) }) else { return }
+        var metadata: Logger.Metadata = ["pool": "\(pools.sorted().joined(separator: ", "))", "list": "\(result.name)"]
+        switch event {
         case .recovered:
             logger.notice("backend discovery recovered", metadata: metadata)
-        case .trouble(let reason, kept: 0):
+        case .problem(let reason, kept: 0):
             metadata["reason"] = "\(reason)"
             logger.error("backend discovery returned no backends; retrying", metadata: metadata)
-        case .trouble(let reason, let kept):
+        case .problem(let reason, let kept):
             metadata["reason"] = "\(reason)"
             metadata["backends"] = "\(kept)"
             logger.warning("backend discovery failed; keeping the last known backends", metadata: metadata)
@@ -262,9 +262,9 @@ extension Discovery {
     ///
     /// Successive multiples of the golden ratio, modulo 1, are as evenly spread as possible, and need no random numbers from the
     /// system.
-    private var chance: Double {
-        let turn = turn.wrappingAdd(0x9E37_79B9_7F4A_7C15, ordering: .relaxed).newValue
-        return Double(turn >> 11) * 0x1p-53
+    private var jitter: Double {
+        let jitterState = jitterState.wrappingAdd(0x9E37_79B9_7F4A_7C15, ordering: .relaxed).newValue
+        return Double(jitterState >> 11) * 0x1p-53
     }
 }
 
@@ -280,7 +280,7 @@ extension Discovery.StateMachine.Completion {
     fileprivate var name: String {
         switch self {
         case .host(let name, _, _), .service(let name, _, _), .file(let name, _): name
-        case .remote(let place, _, _, _): place.name
+        case .remote(let listKey, _, _, _): listKey.name
         case .family(let endpoint, _): endpoint.text
         }
     }

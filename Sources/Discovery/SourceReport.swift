@@ -54,11 +54,11 @@ extension Discovery.StateMachine {
     ) -> [DiscoverySourceStatus] {
         lists.keys(of: pool).sorted { name($0) < name($1) }.compactMap { key in
             guard let list = lists[key] else { return nil }
-            let held = list.held
+            let held = list.cached
             let state: DiscoverySourceStatus.State =
-                if !held.isKnown {
+                if !held.hasResult {
                     .unknown
-                } else if held.trouble == nil {
+                } else if held.problem == nil {
                     .current
                 } else {
                     held.values.isEmpty ? .missing : .held
@@ -69,9 +69,9 @@ extension Discovery.StateMachine {
                 name: name(key),
                 state: state,
                 count: held.values.count,
-                age: held.confirmed.map { now - $0 },
+                age: held.confirmedAt.map { now - $0 },
                 failures: list.failures,
-                error: held.trouble?.reason
+                error: held.problem?.reason
             )
         }
     }

@@ -6,7 +6,7 @@ package import HTTPWire
 package protocol BodyEncoder: AnyObject {
     var coding: ContentCoding { get }
     /// The encoder's memory footprint in bytes.
-    var heldBytes: Int { get }
+    var memorySize: Int { get }
 
     /// Compresses as much input as fits in `output`.
     ///
@@ -17,14 +17,14 @@ package protocol BodyEncoder: AnyObject {
     /// - Returns: The progress. Until it is done, call again with the remaining input and the same mode.
     func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: FlushMode,
+        _ mode: FlushMode,
         into output: UnsafeMutableRawBufferPointer
     ) -> EncodingProgress
 
     /// Resets the encoder for a new body, even in the middle of one.
     ///
     /// Returns false on failure.
-    func begin() -> Bool
+    func reset() -> Bool
 }
 
 /// Whether an encoder may buffer its input.

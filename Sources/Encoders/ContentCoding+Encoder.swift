@@ -4,7 +4,7 @@ extension ContentCoding {
     /// The highest gzip level that uses ISA-L.
     ///
     /// At these levels zlib takes three times as long for 1 % smaller output.
-    private static let quickMax = 2
+    private static let isalLevelMax = 2
 
     /// Creates an encoder for this coding.
     ///
@@ -12,11 +12,11 @@ extension ContentCoding {
     ///   - level: From 1 (fastest) to 9 (smallest).
     ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
     /// - Returns: Nil if out of memory.
-    package func encoder(level: Int, isSmall: Bool) -> (any BodyEncoder)? {
+    package func encoder(level: Int, usesLowMemory: Bool) -> (any BodyEncoder)? {
         switch self {
-        case .gzip where level <= Self.quickMax && !isSmall: FastGzipEncoder()
-        case .gzip: GzipEncoder(level: level, isSmall: isSmall)
-        case .zstd: ZstdEncoder(level: level, isSmall: isSmall)
+        case .gzip where level <= Self.isalLevelMax && !usesLowMemory: FastGzipEncoder()
+        case .gzip: GzipEncoder(level: level, usesLowMemory: usesLowMemory)
+        case .zstd: ZstdEncoder(level: level, usesLowMemory: usesLowMemory)
         }
     }
 }

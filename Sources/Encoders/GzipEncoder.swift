@@ -6,7 +6,7 @@ package final class GzipEncoder: BodyEncoder {
     /// Allocated separately, since zlib's state has a pointer to it.
     private let stream: UnsafeMutablePointer<z_stream>
 
-    package let heldBytes: Int
+    package let memorySize: Int
 
     package var coding: ContentCoding { .gzip }
 
@@ -15,10 +15,10 @@ package final class GzipEncoder: BodyEncoder {
     /// - Parameters:
     ///   - level: From 1 (fastest) to 9 (smallest).
     ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
-    package init?(level: Int, isSmall: Bool = false) {
+    package init?(level: Int, usesLowMemory: Bool = false) {
         // The memory by the formula in zconf.h: (1 << (windowBits + 2)) + (1 << (memLevel + 9)).
-        let (windowBits, memoryLevel): (CInt, CInt) = isSmall ? (12, 5) : (15, 8)
-        self.heldBytes = 1 << (windowBits + 2) + 1 << (memoryLevel + 9) + 8_192
+        let (windowBits, memoryLevel): (CInt, CInt) = usesLowMemory ? (12, 5) : (15, 8)
+        self.memorySize = 1 << (windowBits + 2) + 1 << (memoryLevel + 9) + 8_192
         self.stream = .allocate(capacity: 1)
         self.stream.initialize(to: z_stream())
         // Adding 16 to windowBits selects the gzip format.
@@ -43,11 +43,11 @@ package final class GzipEncoder: BodyEncoder {
         self.stream.deallocate()
     }
 
-    package func begin() -> Bool { deflateReset(self.stream) == Z_OK }
+    package func reset() -> Bool { deflateReset(self.stream) == Z_OK }
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: FlushMode,
+        _ mode: FlushMode,
         into output: UnsafeMutableRawBufferPointer
     ) -> EncodingProgress {
         // zlib takes a mutable pointer, and only reads the input.
@@ -57,7 +57,7 @@ package final class GzipEncoder: BodyEncoder {
         self.stream.pointee.next_out = output.baseAddress?.assumingMemoryBound(to: Bytef.self)
         self.stream.pointee.avail_out = uInt(output.count)
         let flush =
-            switch purpose {
+            switch mode {
             case .more: Z_NO_FLUSH
             case .flush: Z_SYNC_FLUSH
             case .end: Z_FINISH
@@ -67,7 +67,7 @@ package final class GzipEncoder: BodyEncoder {
         self.stream.pointee.next_in = nil
         self.stream.pointee.next_out = nil
         // When the output is full, there may be more to write.
-        let isDone = purpose == .end ? result == Z_STREAM_END : left == 0 && room > 0
+        let isDone = mode == .end ? result == Z_STREAM_END : left == 0 && room > 0
         return EncodingProgress(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
     }
 }

@@ -8,7 +8,7 @@ package final class FastGzipEncoder: BodyEncoder {
     private let stream: UnsafeMutablePointer<isal_zstream>
     private let memory: UnsafeMutablePointer<UInt8>
 
-    package let heldBytes = MemoryLayout<isal_zstream>.size + cisal_level_memory
+    package let memorySize = MemoryLayout<isal_zstream>.size + cisal_level_memory
 
     package var coding: ContentCoding { .gzip }
 
@@ -27,7 +27,7 @@ package final class FastGzipEncoder: BodyEncoder {
         self.stream.deallocate()
     }
 
-    package func begin() -> Bool {
+    package func reset() -> Bool {
         isal_deflate_reset(self.stream)
         // ISA-L changes this flag to "no header" after writing a gzip header.
         self.stream.pointee.gzip_flag = UInt16(IGZIP_GZIP)
@@ -36,7 +36,7 @@ package final class FastGzipEncoder: BodyEncoder {
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: FlushMode,
+        _ mode: FlushMode,
         into output: UnsafeMutableRawBufferPointer
     ) -> EncodingProgress {
         // The library takes a mutable pointer, and only reads the input.
@@ -45,8 +45,8 @@ package final class FastGzipEncoder: BodyEncoder {
         self.stream.pointee.avail_in = UInt32(input.count)
         self.stream.pointee.next_out = output.baseAddress?.assumingMemoryBound(to: UInt8.self)
         self.stream.pointee.avail_out = UInt32(output.count)
-        self.stream.pointee.end_of_stream = purpose == .end ? 1 : 0
-        self.stream.pointee.flush = UInt16(purpose == .flush ? SYNC_FLUSH : NO_FLUSH)
+        self.stream.pointee.end_of_stream = mode == .end ? 1 : 0
+        self.stream.pointee.flush = UInt16(mode == .flush ? SYNC_FLUSH : NO_FLUSH)
         let result = isal_deflate(self.stream)
         precondition(result == COMP_OK, "isal_deflate: \(result)")
         let (left, room) = (self.stream.pointee.avail_in, self.stream.pointee.avail_out)
@@ -54,7 +54,7 @@ package final class FastGzipEncoder: BodyEncoder {
         self.stream.pointee.next_out = nil
         // When the output is full, there may be more to write.
         let isDone =
-            purpose == .end ? self.stream.pointee.internal_state.state == ZSTATE_END : left == 0 && room > 0
+            mode == .end ? self.stream.pointee.internal_state.state == ZSTATE_END : left == 0 && room > 0
         return EncodingProgress(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
     }
 }

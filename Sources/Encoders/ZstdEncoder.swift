@@ -4,7 +4,7 @@ package import HTTPWire
 package final class ZstdEncoder: BodyEncoder {
     private let context: OpaquePointer
 
-    package let heldBytes: Int
+    package let memorySize: Int
 
     package var coding: ContentCoding { .zstd }
 
@@ -13,14 +13,14 @@ package final class ZstdEncoder: BodyEncoder {
     /// - Parameters:
     ///   - level: From 1 (fastest) to 9 (smallest).
     ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
-    package init?(level: Int, isSmall: Bool = false) {
+    package init?(level: Int, usesLowMemory: Bool = false) {
         guard let context = ZSTD_createCCtx() else { return nil }
         ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, CInt(level))
         // The default window and tables would take megabytes per response.
-        ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, isSmall ? 12 : 16)
-        if isSmall || level > 2 {
-            ZSTD_CCtx_setParameter(context, ZSTD_c_hashLog, isSmall ? 12 : 16)
-            ZSTD_CCtx_setParameter(context, ZSTD_c_chainLog, isSmall ? 12 : 16)
+        ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, usesLowMemory ? 12 : 16)
+        if usesLowMemory || level > 2 {
+            ZSTD_CCtx_setParameter(context, ZSTD_c_hashLog, usesLowMemory ? 12 : 16)
+            ZSTD_CCtx_setParameter(context, ZSTD_c_chainLog, usesLowMemory ? 12 : 16)
         }
         // The library allocates its memory when the first bytes are compressed.
         var (input, output) = (ZSTD_inBuffer(), ZSTD_outBuffer())
@@ -30,28 +30,28 @@ package final class ZstdEncoder: BodyEncoder {
             return nil
         }
         self.context = context
-        self.heldBytes = ZSTD_sizeof_CCtx(context)
+        self.memorySize = ZSTD_sizeof_CCtx(context)
     }
 
     deinit { ZSTD_freeCCtx(self.context) }
 
-    package func begin() -> Bool { ZSTD_isError(ZSTD_CCtx_reset(self.context, ZSTD_reset_session_only)) == 0 }
+    package func reset() -> Bool { ZSTD_isError(ZSTD_CCtx_reset(self.context, ZSTD_reset_session_only)) == 0 }
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: FlushMode,
+        _ mode: FlushMode,
         into output: UnsafeMutableRawBufferPointer
     ) -> EncodingProgress {
         var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
         var target = ZSTD_outBuffer(dst: output.baseAddress, size: output.count, pos: 0)
         let directive =
-            switch purpose {
+            switch mode {
             case .more: ZSTD_e_continue
             case .flush: ZSTD_e_flush
             case .end: ZSTD_e_end
             }
         let left = ZSTD_compressStream2(self.context, &target, &source, directive)
-        let isDone = source.pos == source.size && (purpose == .more || left == 0)
+        let isDone = source.pos == source.size && (mode == .more || left == 0)
         return EncodingProgress(read: source.pos, written: target.pos, isDone: isDone)
     }
 }

@@ -9,84 +9,84 @@ package struct StaticFileLookup: Sendable {
     /// Whether the body may be transformed later, so that even small files must be streamed.
     package let isStreamed: Bool
     /// The Accept-Encoding value; empty if absent.
-    package let codings: [UInt8]
+    package let acceptEncoding: [UInt8]
     /// The conditional and range headers, if any.
     let conditions: FilePreconditions?
     /// Whether this is an unconditional request for the whole, untransformed file.
-    package var isPlain: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
+    package var isPlainGet: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
 
     /// Creates a request.
     ///
     /// `header` returns the value for a lowercase header name, or an empty array.
-    package init(path: [UInt8], isHead: Bool, isStreamed: Bool = false, field: (StaticString) -> [UInt8]) {
+    package init(path: [UInt8], isHead: Bool, isStreamed: Bool = false, header: (StaticString) -> [UInt8]) {
         self.path = path
         self.isHead = isHead
         self.isStreamed = isStreamed
-        self.codings = field("accept-encoding")
-        self.conditions = FilePreconditions(field)
+        self.acceptEncoding = header("accept-encoding")
+        self.conditions = FilePreconditions(header)
     }
 }
 
 /// A request's preconditions (RFC 9110 section 13) and byte range (section 14).
 struct FilePreconditions {
-    private let match: [UInt8]
-    private let noneMatch: [UInt8]
-    private let modifiedSince: [UInt8]
-    private let unmodifiedSince: [UInt8]
+    private let ifMatch: [UInt8]
+    private let ifNoneMatch: [UInt8]
+    private let ifModifiedSince: [UInt8]
+    private let ifUnmodifiedSince: [UInt8]
     private let range: [UInt8]
-    private let rangeCondition: [UInt8]
+    private let ifRange: [UInt8]
 
-    init?(_ field: (StaticString) -> [UInt8]) {
-        self.match = field("if-match")
-        self.noneMatch = field("if-none-match")
-        self.modifiedSince = field("if-modified-since")
-        self.unmodifiedSince = field("if-unmodified-since")
-        self.range = field("range")
-        self.rangeCondition = self.range.isEmpty ? [] : field("if-range")
-        let all = [self.match, self.noneMatch, self.modifiedSince, self.unmodifiedSince, self.range]
+    init?(_ header: (StaticString) -> [UInt8]) {
+        self.ifMatch = header("if-match")
+        self.ifNoneMatch = header("if-none-match")
+        self.ifModifiedSince = header("if-modified-since")
+        self.ifUnmodifiedSince = header("if-unmodified-since")
+        self.range = header("range")
+        self.ifRange = self.range.isEmpty ? [] : header("if-range")
+        let all = [self.ifMatch, self.ifNoneMatch, self.ifModifiedSince, self.ifUnmodifiedSince, self.range]
         if all.allSatisfy(\.isEmpty) { return nil }
     }
 
     enum Outcome: Equatable {
         case whole
-        case part(Range<Int>)
+        case partial(Range<Int>)
         /// The client's copy is current.
         case notModified
         /// If-Match or If-Unmodified-Since does not hold.
-        case failed
+        case preconditionFailed
         /// The requested range lies outside the file.
-        case outside
+        case rangeNotSatisfiable
     }
 
     /// Evaluates the preconditions in the order of RFC 9110 section 13.2.2.
-    func verdict(on file: StaticFileMetadata) -> Outcome {
-        if !self.match.isEmpty {
-            guard Self.names(self.match, file.tag, isWeak: false) else { return .failed }
-        } else if let date = HTTPDate.seconds(self.unmodifiedSince), file.modified > date {
-            return .failed
+    func evaluate(on file: StaticFileMetadata) -> Outcome {
+        if !self.ifMatch.isEmpty {
+            guard Self.containsETag(self.ifMatch, file.etag, allowsWeak: false) else { return .preconditionFailed }
+        } else if let date = HTTPDate.seconds(self.ifUnmodifiedSince), file.modified > date {
+            return .preconditionFailed
         }
-        if !self.noneMatch.isEmpty {
-            if Self.names(self.noneMatch, file.tag, isWeak: true) { return .notModified }
-        } else if let date = HTTPDate.seconds(self.modifiedSince), file.modified <= date {
+        if !self.ifNoneMatch.isEmpty {
+            if Self.containsETag(self.ifNoneMatch, file.etag, allowsWeak: true) { return .notModified }
+        } else if let date = HTTPDate.seconds(self.ifModifiedSince), file.modified <= date {
             return .notModified
         }
-        return self.isForRange(file) ? Self.part(self.range, of: file.size) : .whole
+        return self.appliesRange(file) ? Self.parseRange(self.range, of: file.size) : .whole
     }
 
     /// Whether Range is present and If-Range, if any, matches the file.
-    private func isForRange(_ file: StaticFileMetadata) -> Bool {
+    private func appliesRange(_ file: StaticFileMetadata) -> Bool {
         guard !self.range.isEmpty else { return false }
-        guard !self.rangeCondition.isEmpty else { return true }
-        return self.rangeCondition == file.tag || HTTPDate.seconds(self.rangeCondition) == file.modified
+        guard !self.ifRange.isEmpty else { return true }
+        return self.ifRange == file.etag || HTTPDate.seconds(self.ifRange) == file.modified
     }
 
     /// Whether a list of ETags matches `etag`.
-    private static func names(_ list: [UInt8], _ tag: [UInt8], isWeak: Bool) -> Bool {
+    private static func containsETag(_ list: [UInt8], _ etag: [UInt8], allowsWeak: Bool) -> Bool {
         list.split(separator: UInt8(ascii: ",")).contains { member in
             var member = member.drop(while: self.isSpace)
             while member.last.map(self.isSpace) == true { member.removeLast() }
-            if isWeak, member.starts(with: "W/".utf8) { member = member.dropFirst(2) }
-            return member.elementsEqual("*".utf8) || member.elementsEqual(tag)
+            if allowsWeak, member.starts(with: "W/".utf8) { member = member.dropFirst(2) }
+            return member.elementsEqual("*".utf8) || member.elementsEqual(etag)
         }
     }
 
@@ -95,7 +95,7 @@ struct FilePreconditions {
     /// Parses Range.
     ///
     /// Invalid and multipart ranges select the whole file, as the RFC allows.
-    private static func part(_ range: [UInt8], of size: Int) -> Outcome {
+    private static func parseRange(_ range: [UInt8], of size: Int) -> Outcome {
         let text = String(decoding: range, as: UTF8.self).lowercased()
         guard text.hasPrefix("bytes=") else { return .whole }
         let ends = text.dropFirst("bytes=".count).split(separator: "-", omittingEmptySubsequences: false)
@@ -108,11 +108,11 @@ struct FilePreconditions {
         switch (numbers[0], numbers[1]) {
         case (let first?, let last):
             guard last.map({ $0 >= first }) ?? true else { return .whole }
-            guard first < size else { return .outside }
-            return .part(first..<min(size, (last ?? size - 1).addingSaturating(1)))
+            guard first < size else { return .rangeNotSatisfiable }
+            return .partial(first..<min(size, (last ?? size - 1).addingSaturating(1)))
         case (nil, let count?):
-            guard count > 0, size > 0 else { return .outside }
-            return .part(max(0, size - count)..<size)
+            guard count > 0, size > 0 else { return .rangeNotSatisfiable }
+            return .partial(max(0, size - count)..<size)
         case (nil, nil): return .whole
         }
     }
@@ -131,11 +131,11 @@ struct StaticFileMetadata {
     /// The modification time in Unix seconds.
     let modified: Int
     /// The ETag in nginx's format, so that it is the same on all nodes and after a migration from nginx.
-    let tag: [UInt8]
+    let etag: [UInt8]
 
     init(size: Int, modified: Int) {
         self.size = size
         self.modified = modified
-        self.tag = Array("\"\(String(modified, radix: 16))-\(String(size, radix: 16))\"".utf8)
+        self.etag = Array("\"\(String(modified, radix: 16))-\(String(size, radix: 16))\"".utf8)
     }
 }

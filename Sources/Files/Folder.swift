@@ -6,7 +6,7 @@ package enum StaticFileError: Error, Equatable {
     /// No servable file exists at this path.
     case missing
     /// The operation needs disk I/O and the caller must not block.
-    case wouldWait
+    case wouldBlock
     /// Permission denied.
     case forbidden
     /// The limit on open files has been reached.
@@ -22,41 +22,41 @@ struct DirectoryHandle: ~Copyable {
     /// Opens the directory.
     ///
     /// This is done per request, because many sites deploy by switching a symlink.
-    init(_ path: String, mayWait: Bool) throws(StaticFileError) {
+    init(_ path: String, mayBlock: Bool) throws(StaticFileError) {
         self.descriptor = try Self.open(
             Array(path.utf8),
             in: AT_FDCWD,
             CLINUX_PLACE | O_DIRECTORY | O_CLOEXEC,
             resolve: 0,
-            mayWait: mayWait
+            mayBlock: mayBlock
         )
     }
 
     deinit { close(self.descriptor) }
 
     /// Opens a path beneath the directory.
-    func open(_ path: [UInt8], _ flags: CInt, mayWait: Bool) throws(StaticFileError) -> CInt {
-        try Self.open(path, in: self.descriptor, flags, resolve: CLINUX_BENEATH, mayWait: mayWait)
+    func open(_ path: [UInt8], _ flags: CInt, mayBlock: Bool) throws(StaticFileError) -> CInt {
+        try Self.open(path, in: self.descriptor, flags, resolve: CLINUX_BENEATH, mayBlock: mayBlock)
     }
 
     private static func open(
         _ path: [UInt8],
-        in folder: CInt,
+        in directory: CInt,
         _ flags: CInt,
         resolve: CInt,
-        mayWait: Bool
+        mayBlock: Bool
     ) throws(StaticFileError) -> CInt {
         var opening = clinux_opening(
             flags: UInt64(flags),
             mode: 0,
-            resolve: UInt64(mayWait ? resolve : resolve | CLINUX_CACHED)
+            resolve: UInt64(mayBlock ? resolve : resolve | CLINUX_CACHED)
         )
         while true {
             let descriptor = (path + [0]).withUnsafeBufferPointer { text in
                 text.withMemoryRebound(to: CChar.self) {
                     clinux_open_file(
                         Int(CLINUX_OPEN_FILE),
-                        Int(folder),
+                        Int(directory),
                         $0.baseAddress,
                         &opening,
                         UInt(MemoryLayout<clinux_opening>.size)
@@ -67,7 +67,7 @@ struct DirectoryHandle: ~Copyable {
             switch errno {
             case EINTR: continue
             // Kernels before 5.12 do not know the flag.
-            case EAGAIN where !mayWait, EINVAL where !mayWait: throw .wouldWait
+            case EAGAIN where !mayBlock, EINVAL where !mayBlock: throw .wouldBlock
             // A concurrent rename interfered; retry.
             case EAGAIN: continue
             // EXDEV and ELOOP mean symlinks that escape the directory or form a loop.

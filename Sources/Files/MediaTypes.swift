@@ -1,7 +1,7 @@
 /// Maps file extensions to media types.
 struct MediaTypes {
     /// Space-separated lowercase extensions, by media type.
-    private static let usual: [String: String] = [
+    private static let defaults: [String: String] = [
         "application/atom+xml": "atom",
         "application/epub+zip": "epub",
         "application/gzip": "gz tgz",
@@ -73,9 +73,9 @@ struct MediaTypes {
         "application/dash+xml": "mpd",
     ]
 
-    private static let usualByExtension: [String: String] = {
+    private static let defaultsByExtension: [String: String] = {
         var types: [String: String] = [:]
-        for (type, extensions) in usual {
+        for (type, extensions) in defaults {
             for name in extensions.split(separator: " ") { types[String(name)] = type }
         }
         return types
@@ -84,8 +84,8 @@ struct MediaTypes {
     private let types: [[UInt8]: [UInt8]]
 
     /// Combines the default types with additional ones, keyed by lowercase extension.
-    init(and further: [String: String]) {
-        let all = Self.usualByExtension.merging(further) { $1 }
+    init(and additional: [String: String]) {
+        let all = Self.defaultsByExtension.merging(additional) { $1 }
         self.types = Dictionary(uniqueKeysWithValues: all.map { (Array($0.key.utf8), Array($0.value.utf8)) })
     }
 
@@ -95,7 +95,7 @@ struct MediaTypes {
     func type(of path: [UInt8]) -> [UInt8] {
         let name = path[(path.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]
         guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return Self.unknown }
-        let ending = name[(dot + 1)...].map { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0 }
-        return self.types[ending] ?? Self.unknown
+        let fileExtension = name[(dot + 1)...].map { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0 }
+        return self.types[fileExtension] ?? Self.unknown
     }
 }

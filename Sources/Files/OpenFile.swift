@@ -25,11 +25,11 @@ package final class OpenFile: Sendable {
     ///   - directory: The root directory.
     ///   - mayBlock: Whether blocking disk I/O is allowed.
     /// - Throws: If the file is missing or cannot be opened.
-    init?(_ path: [UInt8], below folder: borrowing DirectoryHandle, mayWait: Bool) throws(StaticFileError) {
+    init?(_ path: [UInt8], below directory: borrowing DirectoryHandle, mayBlock: Bool) throws(StaticFileError) {
         guard Self.openCount.load(ordering: .relaxed) < Self.openMax else { throw .tooManyOpen }
         // Without O_NONBLOCK, opening a FIFO would block until it has a writer.
         let flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK
-        self.descriptor = try folder.open(path, flags, mayWait: mayWait)
+        self.descriptor = try directory.open(path, flags, mayBlock: mayBlock)
         var status = stat()
         guard fstat(self.descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
             close(self.descriptor)
@@ -48,7 +48,7 @@ package final class OpenFile: Sendable {
     package enum ReadResult: Equatable {
         case bytes(Int)
         /// The data is not in the page cache.
-        case wouldWait
+        case wouldBlock
         /// The file was truncated or cannot be read.
         case failed
     }
@@ -56,22 +56,22 @@ package final class OpenFile: Sendable {
     /// Fills `memory` from `offset`.
     ///
     /// `mayBlock` allows blocking disk I/O.
-    package func read(from offset: Int, into memory: UnsafeMutableRawBufferPointer, mayWait: Bool) -> ReadResult {
+    package func read(from offset: Int, into memory: UnsafeMutableRawBufferPointer, mayBlock: Bool) -> ReadResult {
         var filled = 0
         while filled < memory.count {
-            var piece = clinux_bytes(
+            var vector = clinux_bytes(
                 start: memory.baseAddress.map { $0 + filled },
                 count: UInt(memory.count - filled)
             )
-            let flags = mayWait ? 0 : CLINUX_READ_CACHED
-            let count = clinux_read_file(self.descriptor, &piece, 1, Int64(offset + filled), CInt(flags))
+            let flags = mayBlock ? 0 : CLINUX_READ_CACHED
+            let count = clinux_read_file(self.descriptor, &vector, 1, Int64(offset + filled), CInt(flags))
             if count > 0 {
                 filled += count
             } else if count < 0, errno == EINTR {
                 continue
-            } else if count < 0, !mayWait, errno == EAGAIN || errno == EOPNOTSUPP {
+            } else if count < 0, !mayBlock, errno == EAGAIN || errno == EOPNOTSUPP {
                 // Some file systems, such as those of containers, cannot tell whether reading would wait.
-                return .wouldWait
+                return .wouldBlock
             } else {
                 return .failed
             }
@@ -82,20 +82,20 @@ package final class OpenFile: Sendable {
     /// Whether the file is cached up to `end`.
     ///
     /// Only the last byte is checked, since the kernel has read the earlier ones too.
-    package func isInMemory(upTo end: Int) -> Bool {
+    package func isInPageCache(upTo end: Int) -> Bool {
         withUnsafeTemporaryAllocation(byteCount: 1, alignment: 1) {
-            self.read(from: end - 1, into: $0, mayWait: false) != .wouldWait
+            self.read(from: end - 1, into: $0, mayBlock: false) != .wouldBlock
         }
     }
 
     /// Blocks until a range is in the page cache, without copying it.
-    package func bringToMemory(from offset: Int, count: Int) {
-        let nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC)
-        guard nowhere >= 0 else { return }
-        defer { close(nowhere) }
+    package func prefetch(from offset: Int, count: Int) {
+        let devNull = open("/dev/null", O_WRONLY | O_CLOEXEC)
+        guard devNull >= 0 else { return }
+        defer { close(devNull) }
         var (position, left) = (off_t(offset), count)
         while left > 0 {
-            let read = sendfile(nowhere, self.descriptor, &position, left)
+            let read = sendfile(devNull, self.descriptor, &position, left)
             guard read > 0 || (read < 0 && errno == EINTR) else { return }
             left -= max(0, read)
         }

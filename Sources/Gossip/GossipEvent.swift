@@ -32,8 +32,8 @@ package enum GossipEvent: Sendable {
     /// A TCP exchange requested by ``GossipEffect/exchange(id:to:request:)`` ended.
     ///
     /// The response and sender are nil if the peer was unreachable or timed out.
-    case exchangeEnded(id: UInt64, answer: [UInt8]?, sender: MemberIdentity?)
-    case facts(MemberMetadata)
+    case exchangeEnded(id: UInt64, response: [UInt8]?, sender: MemberIdentity?)
+    case metadata(MemberMetadata)
     /// This node's advertised addresses.
     ///
     /// Older releases use only the first.
@@ -45,25 +45,25 @@ package enum GossipEvent: Sendable {
     /// All of this node's health reports.
     ///
     /// Delivered on each change and at least every second.
-    case opinions([HealthReport])
+    case healthReports([HealthReport])
     /// An operator set an override on this node.
     ///
     /// A nil value clears it.
-    case decide(BackendOverride.Subject, value: UInt32?, expiry: UInt64?)
+    case setOverride(BackendOverride.Subject, value: UInt32?, expiry: UInt64?)
     /// Overrides that this node saved before its restart, to be shared with the cluster again.
     case restored([BackendOverride])
     /// An operator permanently removed a member that is dead or has left.
     case forget(String)
     /// An operator requested a connectivity check between all members.
-    case surveyPaths
+    case surveyConnectivity
     /// A local DNS lookup failed, so other members should be queried.
-    case findName(PeerLookupResult.Question)
+    case resolveName(PeerLookupResult.Question)
     /// The hash of this node's certificates.
     ///
     /// The first such event enables certificate sharing.
     case certificates(digest: UInt64)
     /// Ask the member of this name for its certificates.
-    case askForCertificates(of: String, question: [UInt8])
+    case requestCertificates(of: String, question: [UInt8])
     /// The node is shutting down and should announce its departure.
     case leave
 }
@@ -83,15 +83,15 @@ package enum GossipEffect: Sendable, Equatable {
     /// Another member's load; contains only the backends and pools that the packet named.
     case load(from: MemberIdentity, LoadReport)
     /// Another member's health reports; contains only the backends that the packet named.
-    case opinions(from: MemberIdentity, [HealthReport])
+    case healthReports(from: MemberIdentity, [HealthReport])
     /// The member is dead, has left or has restarted.
     ///
     /// Discard its load and health reports.
-    case gone(MemberIdentity)
+    case memberGone(MemberIdentity)
     /// Save these overrides to disk.
     ///
     /// The list is complete and includes tombstones.
-    case keep([BackendOverride])
+    case persist([BackendOverride])
     /// The cluster's state was fetched from a member for the first time.
     case joined
     /// No other node was found at any seed; the machine keeps looking.
@@ -99,16 +99,16 @@ package enum GossipEffect: Sendable, Equatable {
     /// Another live node has this node's name and the same or a later epoch.
     ///
     /// One of them needs a different name or epoch, and an operator must be notified.
-    case nameTaken(by: MemberIdentity, at: PeerAddress)
+    case nameConflict(by: MemberIdentity, at: PeerAddress)
     /// The cluster knows this node's name with a later epoch that no live node has, because the wall clock was set back
     /// between starts.
     ///
     /// Peers ignore this machine's packets, so start a new one with a higher epoch.
-    case outlived(by: MemberIdentity)
+    case staleEpoch(by: MemberIdentity)
     /// The result of ``GossipEvent/surveyConnectivity``.
     case surveyed(ConnectivitySurveyResult)
     /// The result of ``GossipEvent/resolveName(_:)``, or nil if no member could resolve the name.
-    case found(PeerLookupResult.Question, PeerLookupResult?)
+    case resolved(PeerLookupResult.Question, PeerLookupResult?)
     /// Another member announces the hash of its certificates.
     case certificateDigest(UInt64, of: MemberIdentity)
     /// The result of a `requestCertificates` event, or nil if the member did not respond.
@@ -116,7 +116,7 @@ package enum GossipEffect: Sendable, Equatable {
     /// Log an event.
     ///
     /// Rate limiting has already been applied.
-    case note(GossipLogEvent)
+    case log(GossipLogEvent)
 }
 
 /// A gossip event to log for the operator.
@@ -132,17 +132,17 @@ package enum GossipLogEvent: Sendable, Equatable {
     /// A member is reachable over TCP but not over UDP.
     case tcpOnly(MemberIdentity)
     /// Members reply to this node's packets, but their unsolicited packets do not arrive at its advertised address.
-    case unreached(at: PeerAddress)
+    case unreachable(at: PeerAddress)
     /// One type of traffic is blocked between this node and a member, or all members if `isEverywhere` is set.
     case blocked(LinkFailure, with: MemberIdentity, isEverywhere: Bool)
     /// A fault reported by ``blocked(_:with:isEverywhere:)`` has ended.
     case unblocked(LinkFailure, with: MemberIdentity)
     /// A member reports that its TCP connections to this node fail.
-    case closed(to: MemberIdentity)
+    case inboundTCPBlocked(to: MemberIdentity)
     /// This node and a member cannot reach each other, though other members reach both.
-    case parted(from: MemberIdentity)
+    case linkDown(from: MemberIdentity)
     /// The link to a member works again after ``linkDown(from:)``.
-    case reunited(with: MemberIdentity)
+    case linkRestored(with: MemberIdentity)
     /// An authentic payload is invalid, because of a version mismatch or a bug in the sender.
     case malformed(sender: MemberIdentity)
     /// Data was dropped because a limit was reached.

@@ -20,26 +20,26 @@ package struct GossipMachine: Sendable {
         case left
     }
 
-    let own: MemberIdentity
-    let ownHash: UInt64
+    let local: MemberIdentity
+    let localHash: UInt64
     let settings: GossipSettings
     var random: SeededGenerator
     /// The monotonic time.
     var time = Duration.zero
     /// The wall clock, in milliseconds since 1970.
     var wall: UInt64 = 0
-    var life = Lifecycle.idle
+    var lifecycle = Lifecycle.idle
     var startedAt = Duration.zero
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
     var isJoined = false
     /// Whether ``GossipEffect/alone`` has been emitted.
     var isAlone = false
     /// Whether the warning that peers cannot reach this node has been logged.
-    var isUnreachedTold = false
+    var didLogUnreachable = false
     /// Set while a newer node has this node's name.
     ///
     /// This node then only observes the cluster.
-    var taken: NameConflictState?
+    var nameConflict: NameConflictState?
 
     var table: MemberTable
     var localHealth: LocalHealth
@@ -51,16 +51,16 @@ package struct GossipMachine: Sendable {
     var verifications = LivenessVerifications()
     var lastSequence: UInt64
 
-    var news = GossipUpdateQueue()
+    var updates = GossipUpdateQueue()
     /// Messages that were just broadcast, to be repeated with the next load report.
-    var echoes: [Rebroadcast] = []
-    var ownLoad = LocalLoad()
+    var rebroadcasts: [Rebroadcast] = []
+    var localLoad = LocalLoad()
     /// The ``MemberTable/liveVersion`` at which the full load and health reports were last sent.
-    var greetedVersion: UInt64 = 0
+    var fullReportVersion: UInt64 = 0
     var relayPlan = RelayPlan()
     var relayBatch = RelayBatch()
     var clock = HybridClock()
-    var decisions: OverrideStore
+    var overrides: OverrideStore
     var seeds: SeedList
     /// The last ping to a seed, to find out which of them is the node itself.
     var seedPing: (sequence: UInt64, address: PeerAddress)?
@@ -76,37 +76,37 @@ package struct GossipMachine: Sendable {
     var merged: MergedChanges?
     var links = LinkMonitor()
 
-    var agenda = GossipTimers()
-    var notes = GossipLogLimiter()
+    var timers = GossipTimers()
+    var logLimiter = GossipLogLimiter()
     var broadcasts = EventRateLimiter(burst: 32, perSecond: 20)
     var introductions = EventRateLimiter(burst: 16, perSecond: 20)
     var sendFailures = EventRateLimiter(burst: 2, perSecond: 2)
 
     var effects: [GossipEffect] = []
     var isViewStale = true
-    var inForce: [BackendOverride] = []
+    var activeOverrides: [BackendOverride] = []
 
     /// Creates an idle machine whose random choices derive from `seed`.
     ///
     /// The first event must be ``GossipEvent/start(seeds:)``.
     package init(
-        own: MemberIdentity,
+        local: MemberIdentity,
         address: PeerAddress,
-        facts: MemberMetadata,
+        metadata: MemberMetadata,
         settings: GossipSettings = GossipSettings(),
         seed: UInt64
     ) {
-        self.own = own
+        self.local = local
         self.settings = settings
-        ownHash = HashMixer.hash(own.name)
+        localHash = HashMixer.hash(local.name)
         random = SeededGenerator(seed: seed)
         lastSequence = random.next() &>> 24
-        let record = MemberRecord(identity: own, incarnation: 0, state: .alive, address: address, facts: facts)
-        table = MemberTable(own: record, versions: settings.versions)
+        let record = MemberRecord(identity: local, incarnation: 0, state: .alive, address: address, metadata: metadata)
+        table = MemberTable(local: record, versions: settings.versions)
         localHealth = LocalHealth(max: settings.localHealthMax)
         roundTrips = RTTEstimator(range: settings.probeTimeout)
-        decisions = OverrideStore(max: settings.overridesMax, memory: settings.tombstoneMemory.wholeMilliseconds)
-        seeds = SeedList(own: address)
+        overrides = OverrideStore(max: settings.overridesMax, retention: settings.tombstoneRetention.wholeMilliseconds)
+        seeds = SeedList(localAddress: address)
     }
 
     /// Processes one event and returns the effects to execute, in order.
@@ -128,7 +128,7 @@ package struct GossipMachine: Sendable {
     ///   - certificates: Responds to a request for this node's certificates.
     /// - Returns: The response payload and the effects to execute. A nil response means that the request is invalid and
     ///   the connection should be closed.
-    package mutating func answer(
+    package mutating func respond(
         now: GossipTime,
         request: [UInt8],
         sender: MemberIdentity,
@@ -136,8 +136,8 @@ package struct GossipMachine: Sendable {
         certificates: ([UInt8]) -> [UInt8]? = { _ in nil }
     ) -> (answer: [UInt8]?, effects: [GossipEffect]) {
         advance(to: now)
-        let answer = answerTransfer(request, from: sender, list: list, certificates: certificates)
-        return (answer, finish())
+        let response = respondToTransfer(request, from: sender, list: list, certificates: certificates)
+        return (response, finish())
     }
 
     private mutating func handle(_ event: GossipEvent) {
@@ -147,18 +147,18 @@ package struct GossipMachine: Sendable {
         case .timer: break
         case .packet(let payload, let sender, let source): receive(payload, from: sender, source: source)
         case .sendFailed(let address): sendFailed(to: address)
-        case .exchangeEnded(let id, let answer, let sender): endExchange(id, answer: answer, sender: sender)
-        case .facts(let facts): setOwn(facts)
-        case .addresses(let addresses): setOwn(addresses)
-        case .load(let report): setOwn(report)
-        case .opinions(let opinions): setOwn(opinions)
-        case .decide(let subject, let value, let expiry): decide(subject, value: value, expiry: expiry)
-        case .restored(let decisions): restore(decisions)
+        case .exchangeEnded(let id, let response, let sender): endExchange(id, response: response, sender: sender)
+        case .metadata(let metadata): setLocal(metadata)
+        case .addresses(let addresses): setLocal(addresses)
+        case .load(let report): setLocal(report)
+        case .healthReports(let healthReports): setLocal(healthReports)
+        case .setOverride(let subject, let value, let expiry): setOverride(subject, value: value, expiry: expiry)
+        case .restored(let overrides): restore(overrides)
         case .forget(let name): forget(named: name)
-        case .surveyPaths: surveyPaths()
-        case .findName(let question): find(question)
+        case .surveyConnectivity: surveyConnectivity()
+        case .resolveName(let question): resolveThroughPeers(question)
         case .certificates(let digest): announceCertificates(digest)
-        case .askForCertificates(let name, let question): askForCertificates(of: name, question)
+        case .requestCertificates(let name, let question): requestCertificates(of: name, question)
         case .leave: leave()
         }
     }

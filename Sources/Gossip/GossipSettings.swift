@@ -15,9 +15,9 @@ package struct GossipSettings: Sendable, Equatable {
     /// The worst local health multiplier (Lifeguard): 1 is healthy.
     package var localHealthMax = 8
     /// The interval between dedicated update packets, as opposed to updates piggybacked on probes.
-    package var newsInterval = Duration.milliseconds(100)
+    package var updateInterval = Duration.milliseconds(100)
     /// The number of members that receive each round of updates.
-    package var newsFanout = 3
+    package var updateFanout = 3
     /// Each update is sent `retransmitFactor * ceil(log10(members + 1))` times.
     package var retransmitFactor = 4
     /// The interval between digest comparisons with a random member.
@@ -25,13 +25,13 @@ package struct GossipSettings: Sendable, Equatable {
     /// The interval between attempts to reach a dead member or a seed.
     ///
     /// They are retried round-robin indefinitely.
-    package var reviveInterval = Duration.milliseconds(1_500)
+    package var reconnectInterval = Duration.milliseconds(1_500)
     /// How long an isolated node waits to be contacted.
     ///
     /// Members that know it as a seed, or from before its restart, try its address every ``reconnectInterval``.
-    package var findTime = Duration.seconds(5)
+    package var discoveryTimeout = Duration.seconds(5)
     /// How long dead members are remembered.
-    package var deadMemory = Duration.seconds(24 * 3_600)
+    package var deadRetention = Duration.seconds(24 * 3_600)
     /// The timeout of a state transfer or TCP probe, including the connect.
     package var exchangeTimeout = Duration.seconds(2)
     /// The maximum UDP payload size: 1,200 bytes minus the sealing overhead.
@@ -47,7 +47,7 @@ package struct GossipSettings: Sendable, Equatable {
     /// The maximum length in bytes of a pool or backend name in an override, set by the wire format.
     package var nameMax = PayloadFormat.nameMax
     /// The maximum number of health reports stored per member.
-    package var opinionsMax = 16_384
+    package var healthReportsMax = 16_384
     /// The most live members for which load is sent in a full mesh.
     ///
     /// Larger clusters use a ``RelayPlan``.
@@ -61,7 +61,7 @@ package struct GossipSettings: Sendable, Equatable {
     /// The IP versions that this node's socket can send to.
     package var versions = IPVersions.all
     /// How long a cleared or expired override is retained, so that a returning node cannot resurrect it from disk.
-    package var tombstoneMemory = Duration.seconds(365 * 24 * 3_600)
+    package var tombstoneRetention = Duration.seconds(365 * 24 * 3_600)
 
     package init() {}
 }

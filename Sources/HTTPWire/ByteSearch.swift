@@ -32,7 +32,7 @@ extension UnsafeRawPointer {
         var offset = start
         // Most header names contain only letters and hyphens.
         while offset &+ 16 <= end {
-            let index = self.block(at: offset).firstBesideLettersAndHyphens
+            let index = self.block(at: offset).firstNonLetterOrHyphen
             offset &+= index ?? 16
             if index != nil { break }
         }
@@ -58,9 +58,9 @@ extension Block {
     }
 
     @inline(__always)
-    fileprivate var firstBesideLettersAndHyphens: Int? {
-        let placeInAlphabet = (self | Block(repeating: 0x20)) &- Block(repeating: UInt8(ascii: "a"))
-        return Self.first((placeInAlphabet .>= Block(repeating: 26)) .& (self .!= Block(repeating: UInt8(ascii: "-"))))
+    fileprivate var firstNonLetterOrHyphen: Int? {
+        let letterIndex = (self | Block(repeating: 0x20)) &- Block(repeating: UInt8(ascii: "a"))
+        return Self.first((letterIndex .>= Block(repeating: 26)) .& (self .!= Block(repeating: UInt8(ascii: "-"))))
     }
 
     /// The index of the first true element of a mask, if any.

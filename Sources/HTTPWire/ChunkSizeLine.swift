@@ -10,7 +10,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     /// Whether the line has no extensions, leading zeros or whitespace.
     let isCanonical: Bool
     /// Whether invalid syntax was tolerated.
-    let isLoose: Bool
+    let usedLenientParsing: Bool
 
     /// Thrown when parsing cannot reach the end of the line.
     enum ParseInterruption: Error {
@@ -36,7 +36,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     /// Parses the line at `base`; reads nothing at or beyond `end`.
     static func parse(_ base: UnsafeRawPointer, to end: Int, from sender: MessageOrigin) throws(ParseInterruption) -> ChunkSizeLine {
         var offset = 0
-        if sender == .backend { offset = try blanksEnd(base, from: 0, to: end) }
+        if sender == .backend { offset = try skipWhitespace(base, from: 0, to: end) }
         let start = offset
         var size: UInt64 = 0
         while offset < end, ByteClass.isHexDigit(base[octet: offset]) {
@@ -49,11 +49,11 @@ package struct ChunkSizeLine: Equatable, Sendable {
         guard size <= HeaderSummary.contentLengthMax else { throw .failed(.malformedSize) }
         guard offset < end else { throw .incomplete }
         guard offset > start else { throw .failed(.malformedSize) }
-        let hasNeedlessZeros = base[octet: start] == Octet.zero && offset > start + 1
+        let hasLeadingZeros = base[octet: start] == Octet.zero && offset > start + 1
         if base[octet: offset] == Octet.carriageReturn, start == 0 {
             guard offset + 1 < end else { throw .incomplete }
             guard base[octet: offset + 1] == Octet.lineFeed else { throw .failed(.malformedSize) }
-            return ChunkSizeLine(size: size, length: offset + 2, isCanonical: !hasNeedlessZeros, isLoose: false)
+            return ChunkSizeLine(size: size, length: offset + 2, isCanonical: !hasLeadingZeros, usedLenientParsing: false)
         }
         let isPadded = start > 0 || ByteClass.isBlank(base[octet: offset])
         switch sender {
@@ -61,16 +61,16 @@ package struct ChunkSizeLine: Equatable, Sendable {
             offset = try extensionsEnd(base, from: offset, to: end)
             guard offset + 1 < end else { throw .incomplete }
             guard base[octet: offset + 1] == Octet.lineFeed else { throw .failed(.malformedSize) }
-            return ChunkSizeLine(size: size, length: offset + 2, isCanonical: false, isLoose: false)
+            return ChunkSizeLine(size: size, length: offset + 2, isCanonical: false, usedLenientParsing: false)
         case .backend:
-            let lineFeed = try looseEnd(base, from: offset, to: end)
+            let lineFeed = try lenientLineEnd(base, from: offset, to: end)
             let isBare = base[octet: lineFeed - 1] != Octet.carriageReturn
-            return ChunkSizeLine(size: size, length: lineFeed + 1, isCanonical: false, isLoose: isPadded || isBare)
+            return ChunkSizeLine(size: size, length: lineFeed + 1, isCanonical: false, usedLenientParsing: isPadded || isBare)
         }
     }
 
     /// The offset of the LF that ends a backend's size line, skipping extensions without validation.
-    private static func looseEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func lenientLineEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         switch base[octet: start] {
         case Octet.space, Octet.tab, Octet.semicolon, Octet.carriageReturn, Octet.lineFeed: break
         default: throw .failed(.malformedSize)
@@ -85,20 +85,20 @@ package struct ChunkSizeLine: Equatable, Sendable {
     ///
     /// Recipients must accept BWS (RFC 9110, section 5.6.3). Some senders also put it after a size without extensions.
     private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
-        var offset = try blanksEnd(base, from: start, to: end)
+        var offset = try skipWhitespace(base, from: start, to: end)
         if base[octet: offset] == Octet.carriageReturn { return offset }
         guard base[octet: offset] == Octet.semicolon else { throw .failed(.malformedSize) }
         while true {
-            offset = try blanksEnd(base, from: offset + 1, to: end)
+            offset = try skipWhitespace(base, from: offset + 1, to: end)
             var textEnd = try tokenEnd(base, from: offset, to: end)
-            offset = try blanksEnd(base, from: textEnd, to: end)
+            offset = try skipWhitespace(base, from: textEnd, to: end)
             if base[octet: offset] == Octet.equals {
-                offset = try blanksEnd(base, from: offset + 1, to: end)
+                offset = try skipWhitespace(base, from: offset + 1, to: end)
                 textEnd =
                     base[octet: offset] == Octet.quote
                     ? try quotedEnd(base, from: offset + 1, to: end)
                     : try tokenEnd(base, from: offset, to: end)
-                offset = try blanksEnd(base, from: textEnd, to: end)
+                offset = try skipWhitespace(base, from: textEnd, to: end)
             }
             if base[octet: offset] == Octet.semicolon { continue }
             guard base[octet: offset] == Octet.carriageReturn, offset == textEnd else {
@@ -109,7 +109,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after any spaces and tabs; always less than `end`.
-    private static func blanksEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func skipWhitespace(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         var offset = start
         while offset < end, ByteClass.isBlank(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }

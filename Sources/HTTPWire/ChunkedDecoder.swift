@@ -9,7 +9,7 @@ package enum ChunkedEvent: Equatable, Sendable {
     /// chunked.
     case replaced(Int, size: UInt64)
     /// A backend's malformed line ending or trailer: skip it, and write `line` if the output is chunked.
-    case mended(Int, line: [UInt8])
+    case repaired(Int, line: [UInt8])
     /// A trailer field that must not be forwarded: skip it.
     case drop(Int)
     /// The final empty line, handled like `framing`.
@@ -52,18 +52,18 @@ package enum ChunkedError: Error, Equatable, Sendable {
 /// Limits and forwarding policy for the trailers of a chunked body.
 package struct TrailerRules: Sendable, BitwiseCopyable {
     /// The size and count limits of the trailer section.
-    package var limits = HeadLimits(headerSize: 8192, headerFields: 64)
+    package var limits = HeadLimits(headerSize: 8192, headerCount: 64)
     /// Whether the receiver cannot mistake trailers for headers, as in HTTP/2, so that all can be forwarded.
-    package var areApart = false
+    package var staySeparateFromHeaders = false
 
     /// Creates the default rules.
     package init() {}
 
     /// The rules for trailers that the proxy has already processed and is sending over HTTP/2.
-    package static var written: TrailerRules {
+    package static var http2Output: TrailerRules {
         var rules = TrailerRules()
-        rules.limits = HeadLimits(headerSize: 1 << 20, headerFields: 1_000)
-        rules.areApart = true
+        rules.limits = HeadLimits(headerSize: 1 << 20, headerCount: 1_000)
+        rules.staySeparateFromHeaders = true
         return rules
     }
 }
@@ -96,7 +96,7 @@ package struct ChunkedDecoder: Sendable {
     /// Its limits count down as trailers arrive.
     package var trailers = TrailerRules()
     /// Whether invalid framing was tolerated, so another parser might end the body elsewhere.
-    package private(set) var isLoose = false
+    package private(set) var usedLenientParsing = false
 
     /// A decoder at the start of a body.
     package init(from sender: MessageOrigin = .client) {
@@ -126,7 +126,7 @@ package struct ChunkedDecoder: Sendable {
             guard base[octet: 0] == Octet.carriageReturn else {
                 guard sender == .backend, base[octet: 0] == Octet.lineFeed else { return .failed(.missingLineEnd) }
                 state = .size
-                return mended(1, Self.lineEnd)
+                return repaired(1, Self.lineEnd)
             }
             guard bytes.count > 1 else { return .needMore }
             guard base[octet: 1] == Octet.lineFeed else { return .failed(.missingLineEnd) }
@@ -138,10 +138,10 @@ package struct ChunkedDecoder: Sendable {
     }
 
     private mutating func sizeLine(_ base: UnsafeRawPointer, _ count: Int) -> ChunkedEvent {
-        do throws(ChunkSizeLine.Stop) {
+        do throws(ChunkSizeLine.ParseInterruption) {
             let line = try ChunkSizeLine.parse(base, to: min(count, Self.sizeLineMax), from: sender)
             state = line.size == 0 ? .trailers : .data(line.size)
-            if line.isLoose { isLoose = true }
+            if line.usedLenientParsing { usedLenientParsing = true }
             return line.isCanonical ? .framing(line.length) : .replaced(line.length, size: line.size)
         } catch {
             switch error {
@@ -159,26 +159,26 @@ package struct ChunkedDecoder: Sendable {
         let end = min(count, trailers.limits.headerSize)
         var scanner = HeadScanner(base, to: end)
         do throws(HeadParseInterruption) {
-            if try scanner.sectionEnd() {
+            if try scanner.consumeSectionEnd() {
                 state = .ended
                 return .end(scanner.position)
             }
-            let field = try scanner.fieldLine()
+            let header = try scanner.headerLine()
             // Check whether the backend folds the value onto the next line.
             if sender == .backend {
                 guard scanner.position < end else { throw .incomplete }
                 if ByteClass.isBlank(base[octet: scanner.position]) { throw .failed(.foldedLine) }
             }
-            guard trailers.limits.headerFields > 0 else { return .failed(.trailersTooLarge) }
-            take(scanner.position)
-            let name = UnsafeRawBufferPointer(start: base, count: field.name.count)
-            return mayPass(name, hopNames) ? .framing(scanner.position) : .drop(scanner.position)
+            guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
+            chargeTrailerLine(scanner.position)
+            let name = UnsafeRawBufferPointer(start: base, count: header.name.count)
+            return mayForward(name, hopNames) ? .framing(scanner.position) : .drop(scanner.position)
         } catch {
             switch error {
             case .failed(let error):
                 guard sender == .backend else { return .failed(.malformedTrailer(error)) }
                 let bytes = UnsafeRawBufferPointer(start: base, count: end)
-                return looseTrailerLine(bytes, hopNames) ?? incompleteTrailer(count)
+                return lenientTrailerLine(bytes, hopNames) ?? incompleteTrailer(count)
             case .incomplete: return incompleteTrailer(count)
             }
         }
@@ -189,19 +189,19 @@ package struct ChunkedDecoder: Sendable {
     }
 
     /// Counts a trailer line against the limits.
-    private mutating func take(_ count: Int) {
-        trailers.limits.headerFields -= 1
+    private mutating func chargeTrailerLine(_ count: Int) {
+        trailers.limits.headerCount -= 1
         trailers.limits.headerSize -= count
     }
 
     /// Whether a trailer with this name may be forwarded.
-    private func mayPass(_ name: UnsafeRawBufferPointer, _ hopNames: HeaderNameSet) -> Bool {
+    private func mayForward(_ name: UnsafeRawBufferPointer, _ hopNames: HeaderNameSet) -> Bool {
         if hopNames.contains(name) { return false }
-        return trailers.areApart ? !TrailerFilter.belongsToConnection(name) : TrailerFilter.mayBeForwarded(name)
+        return trailers.staySeparateFromHeaders ? !TrailerFilter.isHopByHop(name) : TrailerFilter.mayBeForwarded(name)
     }
 
     /// Parses a backend's malformed trailer line; nil if it is incomplete.
-    private mutating func looseTrailerLine(
+    private mutating func lenientTrailerLine(
         _ bytes: UnsafeRawBufferPointer,
         _ hopNames: HeaderNameSet
     ) -> ChunkedEvent? {
@@ -209,23 +209,23 @@ package struct ChunkedDecoder: Sendable {
         guard let line = lines.next() else { return nil }
         if line.isEmpty {
             state = .ended
-            return mended(lines.position, Self.lineEnd)
+            return repaired(lines.position, Self.lineEnd)
         }
-        guard trailers.limits.headerFields > 0 else { return .failed(.trailersTooLarge) }
-        take(lines.position)
-        guard let field = LenientHeader(line), mayPass(field.name, hopNames) else {
-            isLoose = true
+        guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
+        chargeTrailerLine(lines.position)
+        guard let header = LenientHeader(line), mayForward(header.name, hopNames) else {
+            usedLenientParsing = true
             return .drop(lines.position)
         }
         var text: [UInt8] = []
-        field.write(to: &text)
-        return mended(lines.position, text)
+        header.write(to: &text)
+        return repaired(lines.position, text)
     }
 
     private static let lineEnd = [Octet.carriageReturn, Octet.lineFeed]
 
-    private mutating func mended(_ count: Int, _ line: [UInt8]) -> ChunkedEvent {
-        isLoose = true
-        return .mended(count, line: line)
+    private mutating func repaired(_ count: Int, _ line: [UInt8]) -> ChunkedEvent {
+        usedLenientParsing = true
+        return .repaired(count, line: line)
     }
 }

@@ -18,22 +18,22 @@ struct HeaderSummary {
     var chunkedCodings = 0
     /// Whether the last coding is `chunked`.
     var endsChunked = false
-    var saysClose = false
-    var saysKeepAlive = false
-    var saysUpgrade = false
+    var hasConnectionClose = false
+    var hasConnectionKeepAlive = false
+    var hasConnectionUpgrade = false
     /// The number of header names listed in Connection.
     var connectionOptions = 0
     var hostIndex = -1
-    var hasUpgradeField = false
+    var hasUpgradeHeader = false
     var expectsContinue = false
-    var logsInConnection = false
+    var usesConnectionAuth = false
     var hasDate = false
-    var hasLoopField = false
+    var hasCDNLoop = false
     var maxForwardsIndex = -1
 
     /// Parses Content-Length: `1*DIGIT`, or a list of identical numbers (RFC 9112, section 6.3).
     @inline(__always)
-    mutating func noteContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadParseInterruption) {
+    mutating func parseContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadParseInterruption) {
         var offset = value.offset
         let end = value.end
         while true {
@@ -62,7 +62,7 @@ struct HeaderSummary {
     ///
     /// Empty list members and parameters are rejected.
     @inline(__always)
-    mutating func noteTransferEncoding(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadParseInterruption) {
+    mutating func parseTransferEncoding(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadParseInterruption) {
         var offset = value.offset
         let end = value.end
         while true {
@@ -80,7 +80,7 @@ struct HeaderSummary {
 
     /// Parses Connection, storing options that may be header names in `options`.
     @inline(__always)
-    mutating func noteConnection(
+    mutating func parseConnection(
         _ base: UnsafeRawPointer,
         _ value: ByteRange,
         options: UnsafeMutablePointer<ByteRange>
@@ -92,11 +92,11 @@ struct HeaderSummary {
             while offset < end, ByteClass.isToken(base[octet: offset]) { offset &+= 1 }
             let option = UnsafeRawBufferPointer(start: base + start, count: offset &- start)
             if ASCII.equals(option, "keep-alive") {
-                saysKeepAlive = true
+                hasConnectionKeepAlive = true
             } else if ASCII.equals(option, "close") {
-                saysClose = true
+                hasConnectionClose = true
             } else if ASCII.equals(option, "upgrade") {
-                saysUpgrade = true
+                hasConnectionUpgrade = true
             } else if offset > start {
                 guard connectionOptions < Self.connectionOptionsMax else { throw .failed(.tooManyConnectionOptions) }
                 options[connectionOptions] = ByteRange(from: start, to: offset)

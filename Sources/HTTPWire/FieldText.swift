@@ -3,12 +3,12 @@
 /// A valid header keeps its meaning when serialized as a line and cannot inject another line.
 package enum HeaderSyntax {
     /// Whether a header name is a lowercase token.
-    package static func isName(_ name: UnsafeRawBufferPointer) -> Bool {
+    package static func isValidName(_ name: UnsafeRawBufferPointer) -> Bool {
         !name.isEmpty && name.allSatisfy { ByteClass.isToken($0) && $0 &- 0x41 >= 26 }
     }
 
     /// Whether a value has no control characters but tabs, and no whitespace around it.
-    package static func isValue(_ value: UnsafeRawBufferPointer) -> Bool {
+    package static func isValidValue(_ value: UnsafeRawBufferPointer) -> Bool {
         guard let base = value.baseAddress, let first = value.first, let last = value.last else { return true }
         guard !ByteClass.isBlank(first), !ByteClass.isBlank(last) else { return false }
         var position = base.firstControl(from: 0, to: value.count)
@@ -38,12 +38,12 @@ package enum HeaderSyntax {
     }
 
     /// Whether `text` is a valid Host value: a host with an optional port.
-    package static func isHost(_ text: UnsafeRawBufferPointer) -> Bool {
+    package static func isValidHost(_ text: UnsafeRawBufferPointer) -> Bool {
         text.baseAddress.map { HostAndPort.hostEnd($0, from: 0, to: text.count) > 0 } ?? false
     }
 
     /// Whether `text` is a valid request target: UTF-8 without control characters, spaces or `#`.
-    package static func isTarget(_ text: UnsafeRawBufferPointer) -> Bool {
+    package static func isValidTarget(_ text: UnsafeRawBufferPointer) -> Bool {
         !text.isEmpty && text.allSatisfy { ByteClass.isTarget($0) || $0 >= 0x80 } && isUTF8(text)
     }
 

@@ -10,9 +10,9 @@ package final class HeaderEdits: Sendable {
     /// The removed names that have a ``KnownField``.
     let droppedKnown: KnownHeaderSet
     /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
-    package let concernStrictTransport: Bool
+    package let modifiesHSTS: Bool
     /// Whether the edits touch Date.
-    package let concernsDate: Bool
+    package let modifiesDate: Bool
     /// Serialized header lines to append.
     let lines: [UInt8]
 
@@ -22,18 +22,18 @@ package final class HeaderEdits: Sendable {
     ///   - dropped: Header names to remove, case-insensitive; `*` removes all.
     ///   - lines: Headers to append. Names and values must not contain CR or LF.
     package convenience init(dropped: [String], lines: [(name: String, value: String)]) {
-        self.init(dropped: dropped, lines: lines.map { ($0.name, Array($0.value.utf8)) }, behind: nil)
+        self.init(dropped: dropped, lines: lines.map { ($0.name, Array($0.value.utf8)) }, after: nil)
     }
 
     /// Creates edits whose appended lines follow those of `first`.
-    private init(dropped: [String], lines: [(name: String, value: [UInt8])], behind first: HeaderEdits?) {
+    private init(dropped: [String], lines: [(name: String, value: [UInt8])], after first: HeaderEdits?) {
         self.dropped = dropped.map { Array($0.lowercased().utf8) }
         var known = KnownHeaderSet()
         for name in self.dropped where !name.isEmpty {
-            let field = name.withUnsafeBytes { bytes in
+            let header = name.withUnsafeBytes { bytes in
                 bytes.baseAddress.map { KnownHeader.named($0, at: 0, length: bytes.count, end: bytes.count) } ?? .other
             }
-            if field != .other { known.insert(field) }
+            if header != .other { known.insert(header) }
         }
         self.lengths = NameLengthFilter(self.dropped)
         self.dropsAll = self.dropped.contains([UInt8(ascii: "*")])
@@ -41,9 +41,9 @@ package final class HeaderEdits: Sendable {
         if self.dropsAll { known.insert(.cookie) }
         self.droppedKnown = known
         let names = dropped + lines.map(\.name)
-        self.concernStrictTransport =
-            first?.concernStrictTransport == true || names.contains { $0.lowercased() == "strict-transport-security" }
-        self.concernsDate = first?.concernsDate == true || names.contains { $0.lowercased() == "date" }
+        self.modifiesHSTS =
+            first?.modifiesHSTS == true || names.contains { $0.lowercased() == "strict-transport-security" }
+        self.modifiesDate = first?.modifiesDate == true || names.contains { $0.lowercased() == "date" }
         self.lines = (first?.lines ?? []) + lines.flatMap { Array("\($0.name): ".utf8) + $0.value + Array("\r\n".utf8) }
     }
 
@@ -53,8 +53,8 @@ package final class HeaderEdits: Sendable {
         self.lengths = changes.lengths
         self.dropsAll = changes.dropsAll
         self.droppedKnown = changes.droppedKnown
-        self.concernStrictTransport = changes.concernStrictTransport
-        self.concernsDate = changes.concernsDate
+        self.modifiesHSTS = changes.modifiesHSTS
+        self.modifiesDate = changes.modifiesDate
         self.lines = lines
     }
 
@@ -64,8 +64,8 @@ package final class HeaderEdits: Sendable {
         self.lengths = NameLengthFilter(self.dropped)
         self.dropsAll = first.dropsAll || second.dropsAll
         self.droppedKnown = first.droppedKnown.union(second.droppedKnown)
-        self.concernStrictTransport = first.concernStrictTransport || second.concernStrictTransport
-        self.concernsDate = first.concernsDate || second.concernsDate
+        self.modifiesHSTS = first.modifiesHSTS || second.modifiesHSTS
+        self.modifiesDate = first.modifiesDate || second.modifiesDate
         self.lines = first.lines + second.lines
     }
 
@@ -81,13 +81,13 @@ package final class HeaderEdits: Sendable {
         adding lines: [(name: String, value: [UInt8])]
     ) {
         let before = (changes?.dropped ?? []).map { String(decoding: $0, as: UTF8.self) }
-        self.init(dropped: before + dropped, lines: lines, behind: changes)
+        self.init(dropped: before + dropped, lines: lines, after: changes)
     }
 
     /// Whether a header is removed.
-    func drops(_ field: HeaderField, of base: UnsafeRawPointer) -> Bool {
-        let name = field.name
-        if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(field.known) }
+    func drops(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
+        let name = header.name
+        if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.known) }
         guard self.lengths.mayContain(name.count) else { return false }
         let text = UnsafeRawBufferPointer(start: base + name.offset, count: name.count)
         for wanted in self.dropped where wanted.count == text.count {
@@ -123,19 +123,19 @@ package struct PathRewrite: Sendable {
     /// Both begin with `/` and, except for `/` itself, have no trailing slash.
     package init(prefix: String, replacing matched: String) {
         self.replacement = prefix == "/" ? [] : Array(prefix.utf8)
-        self.matched = RequestPath.comparedPrefix(matched).count
+        self.matched = RequestPath.normalizedPrefix(matched).count
     }
 
     /// The new prefix without a trailing slash; nil if the whole path is replaced.
     var prefix: [UInt8]? { self.matched == nil ? nil : self.replacement }
 
     /// The maximum number of bytes added to a path.
-    var growth: Int { self.replacement.count + 1 }
+    var growthMax: Int { self.replacement.count + 1 }
 
     /// Calls `write` with each slice of the new path, in order.
     ///
     /// An empty `path` is treated as `/`.
-    package func pieces(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
+    package func forEachSlice(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         self.replacement.withUnsafeBytes { if !$0.isEmpty { write($0) } }
         guard let matched = self.matched else { return }
         // The raw prefix may contain percent-encoding or repeated slashes.
@@ -158,7 +158,7 @@ package struct PathRewrite: Sendable {
 /// The changes that a route makes to a request before forwarding it.
 package final class RequestChanges: Sendable {
     /// The header edits, if any.
-    let fields: HeaderEdits?
+    let headers: HeaderEdits?
     /// The new Host value; empty keeps the client's.
     let host: [UInt8]
     /// The path rewrite, if any.
@@ -174,13 +174,13 @@ package final class RequestChanges: Sendable {
     ///
     /// `host` must be a valid Host value.
     package init(
-        fields: HeaderEdits?,
+        headers: HeaderEdits?,
         host: String?,
         path: PathRewrite?,
         prefix: String = "",
         query: [UInt8]? = nil
     ) {
-        self.fields = fields
+        self.headers = headers
         self.host = host.map { Array($0.utf8) } ?? []
         self.path = path
         self.prefix = Array(prefix.utf8)
@@ -188,8 +188,8 @@ package final class RequestChanges: Sendable {
     }
 
     /// Appends header edits to existing changes.
-    package init(_ changes: RequestChanges?, followedBy fields: HeaderEdits) {
-        self.fields = changes?.fields.map { HeaderEdits($0, fields) } ?? fields
+    package init(_ changes: RequestChanges?, followedBy headers: HeaderEdits) {
+        self.headers = changes?.headers.map { HeaderEdits($0, headers) } ?? headers
         self.host = changes?.host ?? []
         self.path = changes?.path
         self.prefix = changes?.prefix ?? []
@@ -197,7 +197,7 @@ package final class RequestChanges: Sendable {
     }
 
     /// Whether the named header (case-insensitive) is replaced.
-    package func replaces(_ name: String) -> Bool { self.fields?.replaces(name) == true }
+    package func replaces(_ name: String) -> Bool { self.headers?.replaces(name) == true }
 
     /// Applies the path rewrite to get a static file path.
     ///
@@ -205,14 +205,14 @@ package final class RequestChanges: Sendable {
     package func filePath(for path: UnsafeRawBufferPointer) -> [UInt8] {
         guard let rewrite = self.path else { return Array(path) }
         var changed: [UInt8] = []
-        rewrite.pieces(of: path) { changed += $0 }
+        rewrite.forEachSlice(of: path) { changed += $0 }
         let isWhole = rewrite.prefix?.isEmpty == true && changed.count == 1
         return isWhole && path.last.map(RequestPath.isSlash) == false ? [] : changed
     }
 
     /// The maximum number of bytes added to a head.
-    var growth: Int {
-        (self.fields?.lines.count ?? 0) + self.host.count + (self.path?.growth ?? 0) + self.prefix.count
+    var growthMax: Int {
+        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.growthMax ?? 0) + self.prefix.count
             + (self.query?.count ?? 0) + 16
     }
 }

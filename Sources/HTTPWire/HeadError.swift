@@ -11,9 +11,9 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
     case bareLineFeed
     case bareCarriageReturn
     case foldedLine
-    case malformedFieldName
+    case malformedHeaderName
     case spaceBeforeColon
-    case malformedFieldValue
+    case malformedHeaderValue
     case missingHost
     case severalHosts
     case malformedHost
@@ -26,7 +26,7 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
     case tooManyConnectionOptions
     case headTooLarge
     case targetTooLong
-    case tooManyFields
+    case tooManyHeaders
     case connectUnsupported
     case transferCodingUnsupported
     case versionUnsupported
@@ -37,7 +37,7 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
     package var status: Int {
         switch self {
         case .targetTooLong: 414
-        case .headTooLarge, .tooManyFields: 431
+        case .headTooLarge, .tooManyHeaders: 431
         case .connectUnsupported, .transferCodingUnsupported: 501
         case .versionUnsupported: 505
         default: 400
@@ -56,9 +56,9 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
         case .bareLineFeed: "a line feed without a carriage return"
         case .bareCarriageReturn: "a carriage return without a line feed"
         case .foldedLine: "a line begins with white space"
-        case .malformedFieldName: "invalid header name"
+        case .malformedHeaderName: "invalid header name"
         case .spaceBeforeColon: "whitespace between header name and colon"
-        case .malformedFieldValue: "control character in header value"
+        case .malformedHeaderValue: "control character in header value"
         case .missingHost: "missing Host header"
         case .severalHosts: "duplicate Host header"
         case .malformedHost: "the host is malformed"
@@ -71,7 +71,7 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
         case .tooManyConnectionOptions: "too many options in Connection header"
         case .headTooLarge: "headers too large"
         case .targetTooLong: "request target too long"
-        case .tooManyFields: "too many headers"
+        case .tooManyHeaders: "too many headers"
         case .connectUnsupported: "the CONNECT method is not supported"
         case .transferCodingUnsupported: "a transfer coding other than chunked is not supported"
         case .versionUnsupported: "the major protocol version is not 1"

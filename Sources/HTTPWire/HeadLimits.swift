@@ -7,15 +7,15 @@ package struct HeadLimits: Equatable, Sendable, BitwiseCopyable {
     /// Must be below 4 GiB because offsets are 32 bits wide.
     package var headerSize: Int
     /// The maximum number of header lines.
-    package var headerFields: Int
+    package var headerCount: Int
 
-    package init(headerSize: Int, headerFields: Int) {
+    package init(headerSize: Int, headerCount: Int) {
         self.headerSize = headerSize
-        self.headerFields = headerFields
+        self.headerCount = headerCount
     }
 
     /// The limits for a backend's response head.
     ///
     /// Twice the client limits, because backends set many cookies.
-    package static var ofAnswers: HeadLimits { HeadLimits(headerSize: 65_536, headerFields: 200) }
+    package static var responseDefault: HeadLimits { HeadLimits(headerSize: 65_536, headerCount: 200) }
 }

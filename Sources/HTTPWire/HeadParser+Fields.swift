@@ -4,42 +4,42 @@ extension HeadParser {
     ///
     /// - Returns: The number of headers.
     @inline(__always)
-    func scanFields(
+    func scanHeaders(
         _ caller: inout HeadScanner,
         limit: Int,
         isRequest: Bool,
-        facts: inout HeaderSummary
+        summary: inout HeaderSummary
     ) throws(HeadParseInterruption) -> Int {
         // A local copy stays in registers; the caller's would be written to memory at each step.
         var scanner = caller
         defer { caller = scanner }
-        let fields = results.pointee.fields
+        let headers = results.pointee.headers
         let base = scanner.base
         var count = 0
-        while try !scanner.sectionEnd() {
-            var field = try scanner.fieldLine()
-            guard count < limit else { throw .failed(.tooManyFields) }
-            field.known = .named(base, at: field.name.offset, length: field.name.count, end: scanner.end)
-            switch field.known {
-            case .contentLength: try facts.noteContentLength(base, field.value)
-            case .transferEncoding: try facts.noteTransferEncoding(base, field.value)
-            case .connection: try facts.noteConnection(base, field.value, options: connectionOptions)
-            case .upgrade: facts.hasUpgradeField = true
-            case .date: facts.hasDate = true
-            case .cdnLoop: facts.hasLoopField = true
-            case .maxForwards: facts.maxForwardsIndex = count
+        while try !scanner.consumeSectionEnd() {
+            var header = try scanner.headerLine()
+            guard count < limit else { throw .failed(.tooManyHeaders) }
+            header.known = .named(base, at: header.name.offset, length: header.name.count, end: scanner.end)
+            switch header.known {
+            case .contentLength: try summary.parseContentLength(base, header.value)
+            case .transferEncoding: try summary.parseTransferEncoding(base, header.value)
+            case .connection: try summary.parseConnection(base, header.value, options: connectionOptions)
+            case .upgrade: summary.hasUpgradeHeader = true
+            case .date: summary.hasDate = true
+            case .cdnLoop: summary.hasCDNLoop = true
+            case .maxForwards: summary.maxForwardsIndex = count
             case .host where isRequest:
-                if facts.hostIndex >= 0 { throw .failed(.severalHosts) }
-                facts.hostIndex = count
+                if summary.hostIndex >= 0 { throw .failed(.severalHosts) }
+                summary.hostIndex = count
             case .expect where isRequest:
-                let value = UnsafeRawBufferPointer(start: base + field.value.offset, count: field.value.count)
-                if ASCII.equals(value, "100-continue") { facts.expectsContinue = true }
+                let value = UnsafeRawBufferPointer(start: base + header.value.offset, count: header.value.count)
+                if ASCII.equals(value, "100-continue") { summary.expectsContinue = true }
             case .authorization where isRequest:
-                let value = UnsafeRawBufferPointer(start: base + field.value.offset, count: field.value.count)
-                if ConnectionAuthScheme.isMeant(by: value) { facts.logsInConnection = true }
+                let value = UnsafeRawBufferPointer(start: base + header.value.offset, count: header.value.count)
+                if ConnectionAuthScheme.isUsed(by: value) { summary.usesConnectionAuth = true }
             default: break
             }
-            fields[count] = field
+            headers[count] = header
             count &+= 1
         }
         return count

@@ -6,23 +6,23 @@ extension HeadParser {
     /// valid only after `.complete`.
     package func parseRequest(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
-        reserve(limits.headerFields)
+        reserve(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
         do throws(HeadParseInterruption) {
             var head = RequestHead()
-            var facts = HeaderSummary()
+            var summary = HeaderSummary()
             try scanner.emptyLines()
             let firstLine = scanner.position
             try scanner.requestLine(&head)
-            let firstField = scanner.position
-            let count = try scanFields(&scanner, limit: limits.headerFields, isRequest: true, facts: &facts)
-            try finish(&head, facts, base)
+            let firstHeader = scanner.position
+            let count = try scanHeaders(&scanner, limit: limits.headerCount, isRequest: true, summary: &summary)
+            try finish(&head, summary, base)
             results.pointee.request = head
-            results.pointee.facts = facts
-            results.pointee.fieldCount = count
+            results.pointee.summary = summary
+            results.pointee.headerCount = count
             results.pointee.headLength = scanner.position
-            results.pointee.firstLine = firstLine
-            results.pointee.firstField = firstField
+            results.pointee.startLineOffset = firstLine
+            results.pointee.firstHeaderOffset = firstHeader
             return .complete(length: scanner.position)
         } catch {
             let outcome = outcome(of: error, available: bytes.count, limits: limits)
@@ -39,35 +39,35 @@ extension HeadParser {
 
     /// Derives the host, framing and keep-alive state from the parsed headers.
     @inline(__always)
-    private func finish(_ head: inout RequestHead, _ facts: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
+    private func finish(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
         let isHTTP11 = head.minorVersion != 0
-        try finishHost(&head, facts, base)
-        if facts.transferCodings > 0 {
-            try checkTransferEncoding(facts, isHTTP11: isHTTP11)
+        try finishHost(&head, summary, base)
+        if summary.transferCodings > 0 {
+            try checkTransferEncoding(summary, isHTTP11: isHTTP11)
             head.framing = .chunked
-        } else if facts.hasContentLength {
-            head.framing = .length(facts.contentLength)
+        } else if summary.hasContentLength {
+            head.framing = .length(summary.contentLength)
         }
-        head.keepAlive = !facts.saysClose && (isHTTP11 || facts.saysKeepAlive)
-        head.expectsContinue = facts.expectsContinue && isHTTP11
-        head.hasUpgrade = facts.saysUpgrade && facts.hasUpgradeField && isHTTP11
-        head.connectionNamesFields = facts.connectionOptions > 0
-        head.logsInConnection = facts.logsInConnection
+        head.keepAlive = !summary.hasConnectionClose && (isHTTP11 || summary.hasConnectionKeepAlive)
+        head.expectsContinue = summary.expectsContinue && isHTTP11
+        head.hasUpgrade = summary.hasConnectionUpgrade && summary.hasUpgradeHeader && isHTTP11
+        head.connectionListsHeaders = summary.connectionOptions > 0
+        head.usesConnectionAuth = summary.usesConnectionAuth
     }
 
     /// Validates Host: at most one, and required in HTTP/1.1.
     ///
     /// An absolute-form authority overrides it (RFC 9112, section 3.2.2).
     @inline(__always)
-    private func finishHost(_ head: inout RequestHead, _ facts: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
-        guard facts.hostIndex >= 0 else {
+    private func finishHost(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
+        guard summary.hostIndex >= 0 else {
             if head.minorVersion != 0 { throw .failed(.missingHost) }
             return
         }
-        let value = results.pointee.fields[facts.hostIndex].value
+        let value = results.pointee.headers[summary.hostIndex].value
         let hostEnd = HostAndPort.hostEnd(base, from: value.offset, to: value.end)
         guard hostEnd >= 0 else { throw .failed(.malformedHost) }
-        head.hostFieldIndex = facts.hostIndex
+        head.hostHeaderIndex = summary.hostIndex
         if head.form != .absolute {
             head.authority = value
             head.host = ByteRange(from: value.offset, to: hostEnd)
@@ -76,10 +76,10 @@ extension HeadParser {
 
     /// Accepts only `chunked` as a request's transfer coding (RFC 9112, sections 6.1 and 6.3).
     @inline(never)
-    private func checkTransferEncoding(_ facts: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
+    private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
-        guard !facts.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
-        guard facts.endsChunked, facts.chunkedCodings == 1 else { throw .failed(.malformedTransferEncoding) }
-        guard facts.transferCodings == 1 else { throw .failed(.transferCodingUnsupported) }
+        guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
+        guard summary.endsChunked, summary.chunkedCodings == 1 else { throw .failed(.malformedTransferEncoding) }
+        guard summary.transferCodings == 1 else { throw .failed(.transferCodingUnsupported) }
     }
 }

@@ -12,21 +12,21 @@ extension HeadParser {
         requestMethod: Method
     ) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
-        reserve(limits.headerFields)
+        reserve(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
         do throws(HeadParseInterruption) {
             var head = ResponseHead()
-            var facts = HeaderSummary()
+            var summary = HeaderSummary()
             try statusLine(&scanner, &head)
-            let firstField = scanner.position
-            let count = try scanFields(&scanner, limit: limits.headerFields, isRequest: false, facts: &facts)
-            try finish(&head, facts, requestMethod)
+            let firstHeader = scanner.position
+            let count = try scanHeaders(&scanner, limit: limits.headerCount, isRequest: false, summary: &summary)
+            try finish(&head, summary, requestMethod)
             results.pointee.response = head
-            results.pointee.facts = facts
-            results.pointee.fieldCount = count
+            results.pointee.summary = summary
+            results.pointee.headerCount = count
             results.pointee.headLength = scanner.position
-            results.pointee.firstLine = 0
-            results.pointee.firstField = firstField
+            results.pointee.startLineOffset = 0
+            results.pointee.firstHeaderOffset = firstHeader
             return .complete(length: scanner.position)
         } catch {
             return outcome(of: error, available: bytes.count, limits: limits)
@@ -54,40 +54,40 @@ extension HeadParser {
         if base[octet: scanner.position] == Octet.space {
             scanner.position &+= 1
             let start = scanner.position
-            try scanner.text()
+            try scanner.skipText()
             head.reason = ByteRange(from: start, to: scanner.position)
         }
-        try scanner.lineEnd(orElse: .malformedStatusLine)
+        try scanner.consumeCRLF(orElse: .malformedStatusLine)
     }
 
     /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
-    private func finish(_ head: inout ResponseHead, _ facts: HeaderSummary, _ method: Method) throws(HeadParseInterruption) {
+    private func finish(_ head: inout ResponseHead, _ summary: HeaderSummary, _ method: Method) throws(HeadParseInterruption) {
         let isHTTP11 = head.minorVersion != 0
-        if facts.transferCodings > 0 { try checkTransferEncoding(facts, isHTTP11: isHTTP11) }
+        if summary.transferCodings > 0 { try checkTransferEncoding(summary, isHTTP11: isHTTP11) }
         if method == .head || head.status < 200 || head.status == 204 || head.status == 304 {
             head.framing = .none
-        } else if facts.transferCodings > 0 {
+        } else if summary.transferCodings > 0 {
             head.framing = .chunked
-        } else if facts.hasContentLength {
-            head.framing = .length(facts.contentLength)
+        } else if summary.hasContentLength {
+            head.framing = .length(summary.contentLength)
         } else {
             head.framing = .untilClose
         }
-        let wantsMore = !facts.saysClose && (isHTTP11 || facts.saysKeepAlive)
+        let wantsMore = !summary.hasConnectionClose && (isHTTP11 || summary.hasConnectionKeepAlive)
         head.keepAlive = wantsMore && head.framing != .untilClose
-        head.hasUpgrade = facts.saysUpgrade && facts.hasUpgradeField
-        head.connectionNamesFields = facts.connectionOptions > 0
+        head.hasUpgrade = summary.hasConnectionUpgrade && summary.hasUpgradeHeader
+        head.connectionListsHeaders = summary.connectionOptions > 0
     }
 
     /// Accepts only `chunked`.
     ///
     /// Other codings would require TE, which is never sent to backends.
     @inline(never)
-    private func checkTransferEncoding(_ facts: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
+    private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
-        guard !facts.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
-        guard facts.endsChunked, facts.chunkedCodings == 1, facts.transferCodings == 1 else {
+        guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
+        guard summary.endsChunked, summary.chunkedCodings == 1, summary.transferCodings == 1 else {
             throw .failed(.malformedTransferEncoding)
         }
     }

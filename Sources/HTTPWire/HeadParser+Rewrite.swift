@@ -13,21 +13,21 @@ extension HeadParser {
     ///
     /// `start` is at or before the first header. Added headers come last.
     @inline(__always)
-    func copyFields(
+    func copyHeaders(
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         from start: Int,
         dropping dropped: KnownHeaderSet,
         changes: HeaderEdits? = nil
     ) {
-        let fields = results.pointee.fields
-        let isUnusual = results.pointee.facts.connectionOptions > 0 || changes != nil
+        let headers = results.pointee.headers
+        let needsSlowPath = results.pointee.summary.connectionOptions > 0 || changes != nil
         var runStart = start
-        for index in 0..<results.pointee.fieldCount {
-            guard dropped.contains(fields[index].known) || (isUnusual && isLeftOut(index, base, changes)) else {
+        for index in 0..<results.pointee.headerCount {
+            guard dropped.contains(headers[index].known) || (needsSlowPath && isDropped(index, base, changes)) else {
                 continue
             }
-            let line = fields[index].line
+            let line = headers[index].line
             writer.write(base + runStart, count: line.offset &- runStart)
             runStart = line.end
         }
@@ -37,14 +37,14 @@ extension HeadParser {
 
     /// Whether a header is listed in Connection or removed by the route.
     @inline(never)
-    private func isLeftOut(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeaderEdits?) -> Bool {
+    private func isDropped(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeaderEdits?) -> Bool {
         if isNamedByConnection(index, base) { return true }
-        return changes?.drops(results.pointee.fields[index], of: base) ?? false
+        return changes?.drops(results.pointee.headers[index], of: base) ?? false
     }
 
     /// The header names listed in the last parsed head's Connection headers.
-    package func connectionNames(in bytes: UnsafeRawBufferPointer) -> HeaderNameSet {
-        HeaderNameSet((0..<results.pointee.facts.connectionOptions).map { connectionOptions[$0].slice(of: bytes) })
+    package func connectionHeaderNames(in bytes: UnsafeRawBufferPointer) -> HeaderNameSet {
+        HeaderNameSet((0..<results.pointee.summary.connectionOptions).map { connectionOptions[$0].slice(of: bytes) })
     }
 
     /// Whether Connection marks a header as hop-by-hop.
@@ -53,14 +53,14 @@ extension HeadParser {
     /// Connection through, which must not strip the headers they add.
     @inline(never)
     func isNamedByConnection(_ index: Int, _ base: UnsafeRawPointer) -> Bool {
-        let field = results.pointee.fields[index]
-        switch field.known {
+        let header = results.pointee.headers[index]
+        switch header.known {
         case .host, .contentLength, .transferEncoding, .expect, .cdnLoop: return false
-        case let known where KnownHeaderSet.ofClients.contains(known): return false
+        case let known where KnownHeaderSet.forwardingHeaders.contains(known): return false
         default: break
         }
-        let name = UnsafeRawBufferPointer(start: base + field.name.offset, count: field.name.count)
-        for option in 0..<results.pointee.facts.connectionOptions {
+        let name = UnsafeRawBufferPointer(start: base + header.name.offset, count: header.name.count)
+        for option in 0..<results.pointee.summary.connectionOptions {
             let range = connectionOptions[option]
             let text = UnsafeRawBufferPointer(start: base + range.offset, count: range.count)
             if ASCII.equalsIgnoringCase(name, text) { return true }

@@ -14,11 +14,11 @@ package struct RequestRewrite {
     package var forwardedHost = UnsafeRawBufferPointer(start: nil, count: 0)
     package var cookie = CookieEdit.none
     /// The name of an additional proxy-owned cookie to remove; may be empty.
-    package var ownCookie = UnsafeRawBufferPointer(start: nil, count: 0)
+    package var internalCookie = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The Via value to append, such as `1.1 apus`; may be empty.
     package var via: UnsafeRawBufferPointer
     /// The CDN-Loop token to append, if any.
-    package var loopMark: CDNLoopToken?
+    package var loopToken: CDNLoopToken?
     /// The new `traceparent` value; empty keeps the request's.
     package var traceParent = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Whether the request's `tracestate` is removed with its `traceparent`, since it does not belong to the new trace.
@@ -56,11 +56,11 @@ package struct RequestRewrite {
 
 extension RequestRewrite {
     fileprivate var editsCookies: Bool {
-        if case .none = self.cookie { !self.ownCookie.isEmpty } else { true }
+        if case .none = self.cookie { !self.internalCookie.isEmpty } else { true }
     }
 
     /// The headers to remove when `traceparent` is replaced.
-    fileprivate var replacedTrace: KnownHeaderSet {
+    fileprivate var replacedTraceHeaders: KnownHeaderSet {
         self.dropsTraceState ? KnownHeaderSet(.traceParent, .traceState) : KnownHeaderSet(.traceParent)
     }
 
@@ -73,14 +73,14 @@ extension RequestRewrite {
 
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeRequest` writes for the last request.
-    package func requestRewriteBound(_ rewrite: RequestRewrite) -> Int {
+    package func rewrittenRequestSizeMax(_ rewrite: RequestRewrite) -> Int {
         // 480 covers the names, separators and numbers that may be added, and a trace's context: together less than 410.
         let edited = rewrite.editsCookies ? headLength : 0
         // An edited Cookie header may gain a space after each semicolon.
         return headLength + edited + 2 * results.pointee.request.authority.count + 2 * rewrite.clientAddress.count
             + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.via.count
-            + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopMark?.length ?? 0) + 480
-            + (rewrite.changes?.growth ?? 0)
+            + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopToken?.length ?? 0) + 480
+            + (rewrite.changes?.growthMax ?? 0)
     }
 
     /// Serializes the last parsed request as HTTP/1.1 for a backend and returns its length.
@@ -95,29 +95,29 @@ extension HeadParser {
         _ rewrite: RequestRewrite,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        precondition(target.count >= requestRewriteBound(rewrite) && bytes.count >= headLength, "no room for the head")
+        precondition(target.count >= rewrittenRequestSizeMax(rewrite) && bytes.count >= headLength, "no room for the head")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
         let head = results.pointee.request
-        let facts = results.pointee.facts
+        let summary = results.pointee.summary
         var writer = ByteWriter(start, capacity: target.count)
-        let isPeerTrusted = !rewrite.client.trust.isEmpty
-        var dropped = isPeerTrusted ? trustedDropped(rewrite) : Self.hopByHop.union(.ofClients)
+        let isPeerTrusted = !rewrite.client.trustedHeaders.isEmpty
+        var dropped = isPeerTrusted ? headersDroppedForTrustedProxy(rewrite) : Self.hopByHop.union(.forwardingHeaders)
         let editsCookies = rewrite.editsCookies
         if editsCookies { dropped.insert(.cookie) }
         let changes = rewrite.changes
-        let hasOwnHost = changes?.host.isEmpty == false
-        let replacesHost = head.form == .absolute || !head.hasHost || hasOwnHost
+        let overridesHost = changes?.host.isEmpty == false
+        let replacesHost = head.form == .absolute || !head.hasHost || overridesHost
         if replacesHost { dropped.insert(.host) }
-        if !facts.contentLengthIsCanonical { dropped.insert(.contentLength) }
+        if !summary.contentLengthIsCanonical { dropped.insert(.contentLength) }
         // An HTTP/1.0 client cannot receive 100 Continue (RFC 9110, section 10.1.1), so do not request it.
         if head.minorVersion == 0 || rewrite.dropsExpect { dropped.insert(.expect) }
         if rewrite.maxForwards != nil { dropped.insert(.maxForwards) }
         let isTraced = !rewrite.traceParent.isEmpty
-        if isTraced { dropped = dropped.union(rewrite.replacedTrace) }
+        if isTraced { dropped = dropped.union(rewrite.replacedTraceHeaders) }
         let from = writeRequestLine(&writer, base, head, changes: changes, isCopied: !replacesHost)
         if replacesHost {
             writer.write("Host: ")
-            if hasOwnHost {
+            if overridesHost {
                 changes?.host.withUnsafeBytes { writer.write($0) }
             } else if head.form == .absolute {
                 writer.write(head.authority, of: base)
@@ -126,14 +126,14 @@ extension HeadParser {
             }
             writer.write("\r\n")
         }
-        copyFields(&writer, base, from: from, dropping: dropped, changes: changes?.fields)
-        let keepsCookies = changes?.fields?.droppedKnown.contains(.cookie) != true
-        if editsCookies, keepsCookies { writeCookies(&writer, base, rewrite.cookie, removing: rewrite.ownCookie) }
+        copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes?.headers)
+        let keepsCookies = changes?.headers?.droppedKnown.contains(.cookie) != true
+        if editsCookies, keepsCookies { writeCookies(&writer, base, rewrite.cookie, removing: rewrite.internalCookie) }
         if head.framing == .chunked {
             writer.write("Transfer-Encoding: chunked\r\n")
-        } else if facts.hasContentLength, !facts.contentLengthIsCanonical {
+        } else if summary.hasContentLength, !summary.contentLengthIsCanonical {
             writer.write("Content-Length: ")
-            writer.write(decimal: facts.contentLength)
+            writer.write(decimal: summary.contentLength)
             writer.write("\r\n")
         }
         if let maxForwards = rewrite.maxForwards {
@@ -141,13 +141,13 @@ extension HeadParser {
             writer.write(decimal: maxForwards)
             writer.write("\r\n")
         }
-        let without = changes?.fields?.droppedKnown
+        let without = changes?.headers?.droppedKnown
         if changes != nil || isPeerTrusted {
             writeForwarded(&writer, base, head, rewrite, without: without ?? KnownHeaderSet())
         } else {
             writeForwarded(&writer, base, head, rewrite)
         }
-        if without?.contains(.cdnLoop) != true { rewrite.loopMark?.write(to: &writer) }
+        if without?.contains(.cdnLoop) != true { rewrite.loopToken?.write(to: &writer) }
         if isTraced, without?.contains(.traceParent) != true { rewrite.writeTrace(to: &writer) }
         if !rewrite.via.isEmpty, without?.contains(.via) != true {
             writer.write("Via: ")
@@ -169,13 +169,13 @@ extension HeadParser {
         changes: RequestChanges?,
         isCopied: Bool
     ) -> Int {
-        let firstField = results.pointee.firstField
+        let firstHeader = results.pointee.firstHeaderOffset
         if let changes, changes.path != nil || changes.query != nil, head.form != .asterisk {
             writeRequestLine(&writer, base, head, changes)
-            return firstField
+            return firstHeader
         }
-        let isAsWanted = isCopied && base[octet: firstField &- 3] == Octet.zero &+ 1
-        guard !isAsWanted else { return results.pointee.firstLine }
+        let canCopy = isCopied && base[octet: firstHeader &- 3] == Octet.zero &+ 1
+        guard !canCopy else { return results.pointee.startLineOffset }
         writer.write(head.methodName, of: base)
         writer.write(" ")
         if head.path.isEmpty {
@@ -184,7 +184,7 @@ extension HeadParser {
         }
         writer.write(base + head.path.offset, count: head.target.end &- head.path.offset)
         writer.write(" HTTP/1.1\r\n")
-        return firstField
+        return firstHeader
     }
 
     /// Writes the request line with a rewritten path or query.
@@ -198,7 +198,7 @@ extension HeadParser {
         writer.write(head.methodName, of: base)
         writer.write(" ")
         if let path = changes.path {
-            path.pieces(of: head.path.slice(of: base)) { writer.write($0) }
+            path.forEachSlice(of: head.path.slice(of: base)) { writer.write($0) }
         } else if head.path.isEmpty {
             writer.write("/")
         } else {
@@ -224,18 +224,18 @@ extension HeadParser {
     ) {
         if !dropped.contains(.xForwardedFor) {
             writer.write("X-Forwarded-For: ")
-            let isTold = writeValues(of: .xForwardedFor, &writer, base, rewrite)
+            let hasValues = writeValues(of: .xForwardedFor, &writer, base, rewrite)
             // A proxy may report its client only in Forwarded or X-Real-IP.
-            if !isTold, !rewrite.clientAddress.elementsEqual(rewrite.peerAddress) {
+            if !hasValues, !rewrite.clientAddress.elementsEqual(rewrite.peerAddress) {
                 writer.write(rewrite.clientAddress)
                 writer.write(", ")
             }
             writer.write(rewrite.peerAddress)
             writer.write("\r\n")
         }
-        if !rewrite.client.trust.isEmpty, !dropped.contains(.forwarded) { writeHop(&writer, base, rewrite) }
-        func isMissing(_ field: KnownHeader) -> Bool {
-            !dropped.contains(field) && !(rewrite.client.believes(field) && has(field))
+        if !rewrite.client.trustedHeaders.isEmpty, !dropped.contains(.forwarded) { writeForwarded(&writer, base, rewrite) }
+        func isMissing(_ header: KnownHeader) -> Bool {
+            !dropped.contains(header) && !(rewrite.client.trusts(header) && has(header))
         }
         if isMissing(.xForwardedProto) {
             writer.write(rewrite.client.isSecure ? "X-Forwarded-Proto: https\r\n" : "X-Forwarded-Proto: http\r\n")
@@ -298,9 +298,9 @@ extension HeadParser {
         _ head: RequestHead,
         _ client: RequestClient
     ) {
-        let told = client.askedPort | client.forwardedPort
-        if told != 0 {
-            writer.write(decimal: UInt64(client.askedPort != 0 ? client.askedPort : client.forwardedPort))
+        let reportedPort = client.requestedPort | client.forwardedHostPort
+        if reportedPort != 0 {
+            writer.write(decimal: UInt64(client.requestedPort != 0 ? client.requestedPort : client.forwardedHostPort))
         } else if head.port.count > 0 {
             writer.write(head.port, of: base)
         } else {

@@ -23,7 +23,7 @@ package enum DownstreamConnectionHeader: Sendable {
 
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeResponse` writes for the last response.
-    package func responseRewriteBound(
+    package func rewrittenResponseSizeMax(
         changes: HeaderEdits? = nil,
         strictTransport: UnsafeRawBufferPointer? = nil
     ) -> Int {
@@ -47,29 +47,29 @@ extension HeadParser {
         strictTransport: UnsafeRawBufferPointer? = nil,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        let bound = responseRewriteBound(changes: changes, strictTransport: strictTransport)
+        let bound = rewrittenResponseSizeMax(changes: changes, strictTransport: strictTransport)
         precondition(target.count >= bound && bytes.count >= headLength, "no room for the head")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
         let head = results.pointee.response
-        let facts = results.pointee.facts
+        let summary = results.pointee.summary
         let mayBeFramed = head.status >= 200 && head.status != 204
-        let hasLength = facts.hasContentLength && mayBeFramed && (framing == .asIs || framing == .noBody)
+        let hasLength = summary.hasContentLength && mayBeFramed && (framing == .asIs || framing == .noBody)
         let isChunked = mayBeFramed && (framing == .chunked || (framing == .asIs && head.framing == .chunked))
         var writer = ByteWriter(start, capacity: target.count)
         var dropped = Self.hopByHop
-        if !hasLength || !facts.contentLengthIsCanonical { dropped.insert(.contentLength) }
+        if !hasLength || !summary.contentLengthIsCanonical { dropped.insert(.contentLength) }
         if !isChunked { dropped.insert(.trailer) }
         if strictTransport != nil { dropped.insert(.strictTransportSecurity) }
         // A 426 must keep Upgrade to name the required protocol (RFC 9110, section 15.5.22).
-        let requiresUpgrade = head.status == 426 && facts.hasUpgradeField
+        let requiresUpgrade = head.status == 426 && summary.hasUpgradeHeader
         if requiresUpgrade { dropped.remove(.upgrade) }
         let from = writeStatusLine(&writer, base, head)
-        copyFields(&writer, base, from: from, dropping: dropped, changes: changes)
+        copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes)
         if isChunked {
             writer.write("Transfer-Encoding: chunked\r\n")
-        } else if hasLength, !facts.contentLengthIsCanonical {
+        } else if hasLength, !summary.contentLengthIsCanonical {
             writer.write("Content-Length: ")
-            writer.write(decimal: facts.contentLength)
+            writer.write(decimal: summary.contentLength)
             writer.write("\r\n")
         }
         if let strictTransport {
@@ -92,13 +92,13 @@ extension HeadParser {
     @inline(__always)
     private func writeStatusLine(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ head: ResponseHead) -> Int {
         let versionLength = 8
-        let isAsWanted = base[octet: versionLength &- 1] == Octet.zero &+ 1 && base[octet: 12] == Octet.space
-        guard !isAsWanted else { return 0 }
+        let canCopy = base[octet: versionLength &- 1] == Octet.zero &+ 1 && base[octet: 12] == Octet.space
+        guard !canCopy else { return 0 }
         writer.write("HTTP/1.1")
         writer.write(base + versionLength, count: 4)
         writer.write(" ")
         writer.write(head.reason, of: base)
         writer.write("\r\n")
-        return results.pointee.firstField
+        return results.pointee.firstHeaderOffset
     }
 }

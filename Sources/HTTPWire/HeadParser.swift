@@ -9,14 +9,14 @@ package final class HeadParser {
     struct Results {
         var request = RequestHead()
         var response = ResponseHead()
-        var fieldCount = 0
+        var headerCount = 0
         var headLength = 0
-        var fields: UnsafeMutablePointer<HeaderField>
-        var fieldCapacity = 0
-        var facts = HeaderSummary()
+        var headers: UnsafeMutablePointer<HeaderField>
+        var headerCapacity = 0
+        var summary = HeaderSummary()
         /// The offsets of the start line (after any leading empty lines) and of the first header line.
-        var firstLine = 0
-        var firstField = 0
+        var startLineOffset = 0
+        var firstHeaderOffset = 0
     }
 
     let results: UnsafeMutablePointer<Results>
@@ -25,12 +25,12 @@ package final class HeadParser {
 
     package init() {
         results = .allocate(capacity: 1)
-        results.initialize(to: Results(fields: .allocate(capacity: 0)))
+        results.initialize(to: Results(headers: .allocate(capacity: 0)))
         connectionOptions = .allocate(capacity: HeaderSummary.connectionOptionsMax)
     }
 
     deinit {
-        results.pointee.fields.deallocate()
+        results.pointee.headers.deallocate()
         results.deallocate()
         connectionOptions.deallocate()
     }
@@ -42,51 +42,51 @@ package final class HeadParser {
     package var response: ResponseHead { results.pointee.response }
 
     /// The number of headers in the last parsed head.
-    package var fieldCount: Int { results.pointee.fieldCount }
+    package var headerCount: Int { results.pointee.headerCount }
 
     /// The length of the last head, in bytes, its empty line included.
     package var headLength: Int { results.pointee.headLength }
 
     /// Whether the last parsed head has a Date header.
-    package var hasDate: Bool { results.pointee.facts.hasDate }
+    package var hasDate: Bool { results.pointee.summary.hasDate }
 
     /// The header at `index`, in order of appearance.
     ///
     /// - Precondition: `index` is in `0..<headerCount`; checked in debug builds only.
-    package func field(_ index: Int) -> HeaderField {
-        assert(index >= 0 && index < results.pointee.fieldCount)
-        return results.pointee.fields[index]
+    package func header(_ index: Int) -> HeaderField {
+        assert(index >= 0 && index < results.pointee.headerCount)
+        return results.pointee.headers[index]
     }
 
     /// The index of the first header with this lowercase name at or after `start`, if any.
-    package func firstField(
+    package func firstHeaderIndex(
         named lowercase: UnsafeRawBufferPointer,
         in bytes: UnsafeRawBufferPointer,
         from start: Int = 0
     ) -> Int? {
-        for index in start..<max(start, fieldCount) where field(index).name.count == lowercase.count {
-            if ASCII.equals(field(index).name.slice(of: bytes), lowercase: lowercase) { return index }
+        for index in start..<max(start, headerCount) where header(index).name.count == lowercase.count {
+            if ASCII.equals(header(index).name.slice(of: bytes), lowercase: lowercase) { return index }
         }
         return nil
     }
 
     /// Whether the last parsed head has a header with this lowercase name.
-    package func hasField(named name: StaticString, in bytes: UnsafeRawBufferPointer) -> Bool {
-        firstField(named: UnsafeRawBufferPointer(name), in: bytes)
+    package func hasHeader(named name: StaticString, in bytes: UnsafeRawBufferPointer) -> Bool {
+        firstHeaderIndex(named: UnsafeRawBufferPointer(name), in: bytes)
             != nil
     }
 
     /// Joins all values of a header with commas; empty if it is absent.
     ///
     /// `name` must be lowercase.
-    package func list(of name: StaticString, in bytes: UnsafeRawBufferPointer) -> [UInt8] {
+    package func joinedValues(of name: StaticString, in bytes: UnsafeRawBufferPointer) -> [UInt8] {
         let name = UnsafeRawBufferPointer(name)
         var list: [UInt8] = []
-        var next = firstField(named: name, in: bytes)
+        var next = firstHeaderIndex(named: name, in: bytes)
         while let index = next {
             if !list.isEmpty { list.append(Octet.comma) }
-            list += field(index).value.slice(of: bytes)
-            next = firstField(named: name, in: bytes, from: index + 1)
+            list += header(index).value.slice(of: bytes)
+            next = firstHeaderIndex(named: name, in: bytes, from: index + 1)
         }
         return list
     }
@@ -94,13 +94,13 @@ package final class HeadParser {
     /// Grows the header table to at least `capacity` entries.
     @inline(__always)
     func reserve(_ capacity: Int) {
-        if capacity > results.pointee.fieldCapacity { grow(capacity) }
+        if capacity > results.pointee.headerCapacity { grow(capacity) }
     }
 
     @inline(never)
     private func grow(_ capacity: Int) {
-        results.pointee.fields.deallocate()
-        results.pointee.fields = .allocate(capacity: capacity)
-        results.pointee.fieldCapacity = capacity
+        results.pointee.headers.deallocate()
+        results.pointee.headers = .allocate(capacity: capacity)
+        results.pointee.headerCapacity = capacity
     }
 }

@@ -12,7 +12,7 @@ extension HeadScanner {
     @inline(never)
     private mutating func skipEmptyLines() throws(HeadParseInterruption) {
         for _ in 0..<2 where base[octet: position] == Octet.carriageReturn {
-            try lineEnd(orElse: .bareCarriageReturn)
+            try consumeCRLF(orElse: .bareCarriageReturn)
             guard position < end else { throw .incomplete }
         }
         if base[octet: position] == Octet.carriageReturn { throw .failed(.emptyLinesBeforeRequest) }
@@ -25,7 +25,7 @@ extension HeadScanner {
         try target(&head)
         head.minorVersion = try version(orElse: .malformedVersion)
         guard position < end else { throw .incomplete }
-        try lineEnd(orElse: .malformedVersion)
+        try consumeCRLF(orElse: .malformedVersion)
         if head.method == .connect { throw .failed(.connectUnsupported) }
     }
 
@@ -51,14 +51,14 @@ extension HeadScanner {
         var pathEnd = position
         while position < end, ByteClass.isTarget(base[octet: position]) { position &+= 1 }
         guard position < end else { throw .incomplete }
-        if base[octet: position] != Octet.space || position == start { pathEnd = try unusualTarget(from: start) }
+        if base[octet: position] != Octet.space || position == start { pathEnd = try scanNonASCIITarget(from: start) }
         head.target = ByteRange(from: start, to: position)
         head.path = ByteRange(from: start, to: pathEnd)
         if pathEnd < position {
             head.hasQuery = true
             head.query = ByteRange(from: pathEnd &+ 1, to: position)
         }
-        if base[octet: start] != Octet.slash { try unusualForm(&head) }
+        if base[octet: start] != Octet.slash { try parseNonOriginForm(&head) }
         position &+= 1
     }
 
@@ -66,7 +66,7 @@ extension HeadScanner {
     ///
     /// The bytes must be valid UTF-8, because some parsers decode invalid sequences to a slash or a dot.
     @inline(never)
-    private mutating func unusualTarget(from start: Int) throws(HeadParseInterruption) -> Int {
+    private mutating func scanNonASCIITarget(from start: Int) throws(HeadParseInterruption) -> Int {
         position = start
         while position < end, ByteClass.isTarget(base[octet: position]) || base[octet: position] >= 0x80 {
             position &+= 1
@@ -75,7 +75,7 @@ extension HeadScanner {
         let stop = base[octet: position]
         if stop == Octet.lineFeed { throw .failed(.bareLineFeed) }
         let target = UnsafeRawBufferPointer(start: base + start, count: position &- start)
-        guard stop == Octet.space, HeaderSyntax.isTarget(target) else {
+        guard stop == Octet.space, HeaderSyntax.isValidTarget(target) else {
             let isBlank = stop == Octet.space || stop == Octet.carriageReturn
             throw .failed(isBlank && HeaderSyntax.isUTF8(target) ? .malformedRequestLine : .malformedTarget)
         }
@@ -84,7 +84,7 @@ extension HeadScanner {
 
     /// Parses a target in absolute form, or the asterisk form of OPTIONS.
     @inline(never)
-    private func unusualForm(_ head: inout RequestHead) throws(HeadParseInterruption) {
+    private func parseNonOriginForm(_ head: inout RequestHead) throws(HeadParseInterruption) {
         // CONNECT uses the authority form. It is rejected at the end of the line regardless of its target.
         if head.method == .connect { return }
         let start = head.target.offset

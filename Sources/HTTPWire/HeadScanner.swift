@@ -18,7 +18,7 @@ struct HeadScanner {
     ///
     /// The current byte must be a control character.
     @inline(__always)
-    mutating func lineEnd(orElse error: HeadParseError) throws(HeadParseInterruption) {
+    mutating func consumeCRLF(orElse error: HeadParseError) throws(HeadParseInterruption) {
         guard base[octet: position] == Octet.carriageReturn else {
             throw .failed(base[octet: position] == Octet.lineFeed ? .bareLineFeed : error)
         }
@@ -29,7 +29,7 @@ struct HeadScanner {
 
     /// Skips visible characters, spaces and tabs up to the next control character.
     @inline(__always)
-    mutating func text() throws(HeadParseInterruption) {
+    mutating func skipText() throws(HeadParseInterruption) {
         position = base.firstControl(from: position, to: end)
         while position < end, base[octet: position] == Octet.tab {
             position = base.firstControl(from: position &+ 1, to: end)
@@ -41,10 +41,10 @@ struct HeadScanner {
     ///
     /// Returns false if it is not next.
     @inline(__always)
-    mutating func sectionEnd() throws(HeadParseInterruption) -> Bool {
+    mutating func consumeSectionEnd() throws(HeadParseInterruption) -> Bool {
         guard position < end else { throw .incomplete }
         guard base[octet: position] == Octet.carriageReturn else { return false }
-        try lineEnd(orElse: .bareCarriageReturn)
+        try consumeCRLF(orElse: .bareCarriageReturn)
         return true
     }
 
@@ -52,7 +52,7 @@ struct HeadScanner {
     ///
     /// The caller fills in `known`.
     @inline(__always)
-    mutating func fieldLine() throws(HeadParseInterruption) -> HeaderField {
+    mutating func headerLine() throws(HeadParseInterruption) -> HeaderField {
         let start = position
         position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
@@ -61,10 +61,10 @@ struct HeadScanner {
         position &+= 1
         while position < end, ByteClass.isBlank(base[octet: position]) { position &+= 1 }
         let valueStart = position
-        try text()
+        try skipText()
         var valueEnd = position
         while valueEnd > valueStart, ByteClass.isBlank(base[octet: valueEnd &- 1]) { valueEnd &-= 1 }
-        try lineEnd(orElse: .malformedFieldValue)
+        try consumeCRLF(orElse: .malformedHeaderValue)
         return HeaderField(
             name: ByteRange(from: start, to: nameEnd),
             value: ByteRange(from: valueStart, to: valueEnd),
@@ -79,7 +79,7 @@ struct HeadScanner {
         let byte = base[octet: position]
         if byte == Octet.lineFeed { return .bareLineFeed }
         if ByteClass.isBlank(byte) { return position == start ? .foldedLine : .spaceBeforeColon }
-        return .malformedFieldName
+        return .malformedHeaderName
     }
 
     /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.

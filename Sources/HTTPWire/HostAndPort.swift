@@ -11,12 +11,12 @@ enum HostAndPort {
         var offset = start
         while offset < end, ByteClass.isHostName(base[octet: offset]) { offset &+= 1 }
         if offset == end { return end }
-        return unusualHostEnd(base, from: start, at: offset, to: end)
+        return hostEndSlowPath(base, from: start, at: offset, to: end)
     }
 
     /// Continues parsing at a port, bracket, percent sign or invalid byte.
     @inline(never)
-    private static func unusualHostEnd(_ base: UnsafeRawPointer, from start: Int, at stop: Int, to end: Int) -> Int {
+    private static func hostEndSlowPath(_ base: UnsafeRawPointer, from start: Int, at stop: Int, to end: Int) -> Int {
         var offset = stop
         if base[octet: offset] == Octet.openBracket, offset == start {
             offset = literalEnd(base, from: start, to: end)

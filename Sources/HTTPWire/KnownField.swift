@@ -55,26 +55,26 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         let fold: UInt64 = 0x2020_2020_2020_2020
         if length <= 8 {
             let word = base.word(at: start, length: length, end: end)
-            return short(word | fold, length: length)
+            return matchShort(word | fold, length: length)
         }
         let first = base.word(at: start) | fold
         if length <= 17 {
             let last = base.word(at: start &+ length &- 8) | fold
-            let known = long(first, last, ninth: base[octet: start &+ 8] | 0x20, length: length)
+            let known = matchMedium(first, last, ninth: base[octet: start &+ 8] | 0x20, length: length)
             if known != .other || length < 13 { return known }
         } else if length == 23 || length == 25 {
-            let known = longest(base, at: start, length: length)
+            let known = matchLong(base, at: start, length: length)
             if known != .other { return known }
         }
         // An underscore folds to 0x7F.
         guard first == asciiWord("x-forwar") || first == asciiWord("x\u{7F}forwar") || first == asciiWord("x.forwar")
         else { return .other }
-        return forwarding(base, at: start, length: length)
+        return matchXForwarded(base, at: start, length: length)
     }
 
     /// Classifies an otherwise unknown name of 13 or more bytes that begins with `X-Forwar`.
     @inline(never)
-    private static func forwarding(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
+    private static func matchXForwarded(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let word = base.word(at: start &+ 4) | 0x2020_2020_2020_2020
         guard word == asciiWord("rwarded-") || word == asciiWord("rwarded\u{7F}") || word == asciiWord("rwarded.")
         else { return .other }
@@ -85,7 +85,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of 23 or 25 bytes, comparing every eight-byte word.
     @inline(never)
-    private static func longest(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
+    private static func matchLong(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
         let first = base.word(at: start) | fold
         let second = base.word(at: start &+ 8) | fold
@@ -102,7 +102,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of up to eight bytes, padded with spaces.
     @inline(__always)
-    private static func short(_ word: UInt64, length: Int) -> KnownHeader {
+    private static func matchShort(_ word: UInt64, length: Int) -> KnownHeader {
         switch length {
         case 2: word == asciiWord("te      ") ? .te : .other
         case 3: word == asciiWord("via     ") ? .via : .other
@@ -119,7 +119,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of 9 to 17 bytes by its first eight, last eight and ninth byte.
     @inline(__always)
-    private static func long(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownHeader {
+    private static func matchMedium(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownHeader {
         switch (length, first) {
         case (9, asciiWord("forwarde")): last == asciiWord("orwarded") ? .forwarded : .other
         case (9, asciiWord("x-real-i")): ninth == 0x70 ? .xRealIP : .other
@@ -162,13 +162,13 @@ package struct HeaderField: Equatable, Sendable, BitwiseCopyable {
 struct KnownHeaderSet {
     private var bits: UInt64 = 0
 
-    init(_ fields: KnownHeader...) { for field in fields { insert(field) } }
+    init(_ headers: KnownHeader...) { for header in headers { insert(header) } }
 
     /// The headers that describe the client.
     ///
     /// They are never trusted when the client itself sends them.
     @inline(__always)
-    static var ofClients: Self {
+    static var forwardingHeaders: Self {
         Self(
             .xForwardedFor,
             .xForwardedProto,
@@ -191,11 +191,11 @@ struct KnownHeaderSet {
     }
 
     @inline(__always)
-    mutating func insert(_ field: KnownHeader) { bits |= 1 &<< UInt64(field.rawValue) }
+    mutating func insert(_ header: KnownHeader) { bits |= 1 &<< UInt64(header.rawValue) }
 
     @inline(__always)
-    mutating func remove(_ field: KnownHeader) { bits &= ~(1 &<< UInt64(field.rawValue)) }
+    mutating func remove(_ header: KnownHeader) { bits &= ~(1 &<< UInt64(header.rawValue)) }
 
     @inline(__always)
-    func contains(_ field: KnownHeader) -> Bool { bits &>> UInt64(field.rawValue) & 1 != 0 }
+    func contains(_ header: KnownHeader) -> Bool { bits &>> UInt64(header.rawValue) & 1 != 0 }
 }

@@ -3,26 +3,26 @@
 /// A request that already carries the token for the same node, listener and pool is in a forwarding loop.
 package struct CDNLoopToken {
     /// Node and listener: `apus-0123456789abcdef;listener=web;pool=`.
-    private let place: UnsafeRawBufferPointer
+    private let prefix: UnsafeRawBufferPointer
     private let pool: UnsafeRawBufferPointer
 
     /// Creates a token.
     ///
     /// Both parts must outlive it and contain no whitespace or commas.
-    package init(place: UnsafeRawBufferPointer, pool: UnsafeRawBufferPointer) {
-        self.place = place
+    package init(prefix: UnsafeRawBufferPointer, pool: UnsafeRawBufferPointer) {
+        self.prefix = prefix
         self.pool = pool
     }
 
     /// Builds the `prefix` for a node's listener.
-    package static func place(node: String, listener: String) -> String { "\(node);listener=\(listener);pool=" }
+    package static func prefix(node: String, listener: String) -> String { "\(node);listener=\(listener);pool=" }
 
-    var length: Int { place.count + pool.count }
+    var length: Int { prefix.count + pool.count }
 
     @inline(__always)
     func write(to writer: inout ByteWriter) {
         writer.write("CDN-Loop: ")
-        writer.write(place)
+        writer.write(prefix)
         writer.write(pool)
         writer.write("\r\n")
     }
@@ -32,7 +32,7 @@ package struct CDNLoopToken {
         var position = 0
         for byte in member where !ByteClass.isBlank(byte) {
             guard position < length else { return false }
-            guard byte == (position < place.count ? place[position] : pool[position - place.count]) else {
+            guard byte == (position < prefix.count ? prefix[position] : pool[position - prefix.count]) else {
                 return false
             }
             position += 1
@@ -43,13 +43,13 @@ package struct CDNLoopToken {
 
 extension HeadParser {
     /// Whether the last parsed request has a CDN-Loop header.
-    package var hasLoopField: Bool { results.pointee.facts.hasLoopField }
+    package var hasCDNLoop: Bool { results.pointee.summary.hasCDNLoop }
 
     /// Whether the last parsed request already carries the token, which indicates a loop.
-    package func hasTaken(_ mark: CDNLoopToken, in bytes: UnsafeRawBufferPointer) -> Bool {
-        (0..<fieldCount).contains { index in
-            field(index).known == .cdnLoop
-                && field(index).value.slice(of: bytes).split(separator: Octet.comma).contains(where: mark.matches)
+    package func containsLoopToken(_ token: CDNLoopToken, in bytes: UnsafeRawBufferPointer) -> Bool {
+        (0..<headerCount).contains { index in
+            header(index).known == .cdnLoop
+                && header(index).value.slice(of: bytes).split(separator: Octet.comma).contains(where: token.matches)
         }
     }
 }

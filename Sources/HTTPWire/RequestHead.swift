@@ -37,7 +37,7 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     /// The authority without its port; an IPv6 address keeps its brackets.
     package var host = ByteRange.empty
     /// The index of the Host header, or -1.
-    package var hostFieldIndex = -1
+    package var hostHeaderIndex = -1
     /// 0 or 1; a later minor version counts as 1.
     package var minorVersion: UInt8 = 1
     /// How the body is delimited.
@@ -47,13 +47,13 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     /// Whether the client waits for 100 (Continue) before it sends the body; never with HTTP/1.0.
     package var expectsContinue = false
     /// Whether Connection holds options other than close, keep-alive and upgrade.
-    package var connectionNamesFields = false
+    package var connectionListsHeaders = false
     /// Whether the request has Upgrade and lists it in Connection.
     ///
     /// Always false for HTTP/1.0.
     package var hasUpgrade = false
     /// Whether Authorization uses a connection-oriented scheme such as NTLM.
-    package var logsInConnection = false
+    package var usesConnectionAuth = false
 
     /// The authority's port, without its colon; empty for none.
     package var port: ByteRange {
@@ -61,5 +61,5 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     }
 
     /// Whether there is a Host header.
-    package var hasHost: Bool { hostFieldIndex >= 0 }
+    package var hasHost: Bool { hostHeaderIndex >= 0 }
 }

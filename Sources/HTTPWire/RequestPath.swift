@@ -4,27 +4,27 @@
 /// removed. This stops a client from bypassing a path rule with another spelling that the backend decodes to the same
 /// path.
 package struct RequestPath {
-    private let written: UnsafeRawBufferPointer
+    private let raw: UnsafeRawBufferPointer
     /// The number of raw bytes consumed.
     private(set) var position = 0
     private let keepsParameters: Bool
-    private var isBehindSlash = false
+    private var isAfterSlash = false
     /// Whether a removed parameter contains an encoded slash, which backends that ignore `;` would see.
-    private var hidesSlash = false
+    private var parametersHideSlash = false
 
     /// Creates a reader at the start of a raw path.
-    private init(_ written: UnsafeRawBufferPointer, keepsParameters: Bool) {
-        self.written = written
+    private init(_ raw: UnsafeRawBufferPointer, keepsParameters: Bool) {
+        self.raw = raw
         self.keepsParameters = keepsParameters
     }
 
     /// Creates a reader that yields the normalized path.
-    init(_ written: UnsafeRawBufferPointer) {
-        self.init(written, keepsParameters: false)
+    init(_ raw: UnsafeRawBufferPointer) {
+        self.init(raw, keepsParameters: false)
     }
 
     /// A fast check that a path is already normalized and unambiguous, as most are.
-    package static func isPlain(_ path: UnsafeRawBufferPointer) -> Bool {
+    package static func isNormalized(_ path: UnsafeRawBufferPointer) -> Bool {
         var last: UInt8 = 0
         for byte in path {
             switch byte {
@@ -48,12 +48,12 @@ package struct RequestPath {
         // A segment `..` may be visible only to backends that drop parameters, or only to those that do not.
         var reader = Self(path, keepsParameters: true)
         let whole = reader.read(into: target)
-        guard !self.hasDotSegment(target[..<whole]), !target[..<whole].contains(0), !self.hasWideEscape(path),
-            !self.hasLongDotSegment(target[..<whole])
+        guard !self.hasDotSegment(target[..<whole]), !target[..<whole].contains(0), !self.hasUnicodeEscape(path),
+            !self.hasOverlongDotSegment(target[..<whole])
         else { return nil }
         reader = Self(path)
         let count = reader.read(into: target)
-        return reader.hidesSlash ? nil : count
+        return reader.parametersHideSlash ? nil : count
     }
 
     private mutating func read(into target: UnsafeMutableRawBufferPointer) -> Int {
@@ -67,23 +67,23 @@ package struct RequestPath {
 
     /// Returns the next normalized byte, or nil at the end.
     mutating func next() -> UInt8? {
-        while self.position < self.written.count {
-            if self.written[self.position] == Octet.semicolon, !self.keepsParameters {
+        while self.position < self.raw.count {
+            if self.raw[self.position] == Octet.semicolon, !self.keepsParameters {
                 self.skipParameters()
                 continue
             }
             let byte = self.decoded()
-            let wasBehindSlash = self.isBehindSlash
-            self.isBehindSlash = byte == Octet.slash
-            if self.isBehindSlash, wasBehindSlash { continue }
+            let wasAfterSlash = self.isAfterSlash
+            self.isAfterSlash = byte == Octet.slash
+            if self.isAfterSlash, wasAfterSlash { continue }
             return byte
         }
         return nil
     }
 
     private mutating func skipParameters() {
-        while self.position < self.written.count, !Self.isSlash(self.written[self.position]) {
-            if self.decoded() == Octet.slash { self.hidesSlash = true }
+        while self.position < self.raw.count, !Self.isSlash(self.raw[self.position]) {
+            if self.decoded() == Octet.slash { self.parametersHideSlash = true }
         }
     }
 
@@ -91,10 +91,10 @@ package struct RequestPath {
     ///
     /// An invalid escape is taken literally.
     private mutating func decoded() -> UInt8 {
-        var byte = self.written[self.position]
+        var byte = self.raw[self.position]
         self.position += 1
-        if byte == Octet.percent, self.position + 2 <= self.written.count,
-            let high = Self.digit(self.written[self.position]), let low = Self.digit(self.written[self.position + 1])
+        if byte == Octet.percent, self.position + 2 <= self.raw.count,
+            let high = Self.hexValue(self.raw[self.position]), let low = Self.hexValue(self.raw[self.position + 1])
         {
             self.position += 2
             byte = high << 4 | low
@@ -103,7 +103,7 @@ package struct RequestPath {
     }
 
     /// The value of a hexadecimal digit; nil for any other byte.
-    static func digit(_ byte: UInt8) -> UInt8? {
+    static func hexValue(_ byte: UInt8) -> UInt8? {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
         case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
@@ -122,7 +122,7 @@ package struct RequestPath {
     }
 
     /// Whether the path has a dot segment in overlong UTF-8, such as `%c0%ae`, which old decoders accept.
-    private static func hasLongDotSegment(_ path: Slice<UnsafeMutableRawBufferPointer>) -> Bool {
+    private static func hasOverlongDotSegment(_ path: Slice<UnsafeMutableRawBufferPointer>) -> Bool {
         guard path.contains(where: { $0 >= 0xC0 }) else { return false }
         let target = path.base
         var (position, count) = (path.startIndex, 0)
@@ -143,64 +143,64 @@ package struct RequestPath {
         return self.hasDotSegment(target[..<count])
     }
 
-    private static func hasWideEscape(_ path: UnsafeRawBufferPointer) -> Bool {
-        path.indices.dropLast(5).contains { place in
-            path[place] == Octet.percent && path[place + 1] | 0x20 == UInt8(ascii: "u")
-                && path[(place + 2)..<(place + 6)].allSatisfy { self.digit($0) != nil }
+    private static func hasUnicodeEscape(_ path: UnsafeRawBufferPointer) -> Bool {
+        path.indices.dropLast(5).contains { index in
+            path[index] == Octet.percent && path[index + 1] | 0x20 == UInt8(ascii: "u")
+                && path[(index + 2)..<(index + 6)].allSatisfy { self.hexValue($0) != nil }
         }
     }
 
     /// Whether all parsers agree on the path and it has no `..` segment.
-    package static func isClear(_ path: UnsafeRawBufferPointer) -> Bool {
-        if isPlain(path) { return true }
+    package static func isUnambiguous(_ path: UnsafeRawBufferPointer) -> Bool {
+        if isNormalized(path) { return true }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { write(path, into: $0) != nil }
     }
 
     /// Returns the normalized path and, for each of its bytes, the end offset in the raw path.
     ///
     /// Parameters are attributed to their segment, and repeated slashes to the first slash.
-    package static func comparedWithEnds(_ path: UnsafeRawBufferPointer) -> (path: [UInt8], ends: [Int]) {
+    package static func normalizedWithOffsets(_ path: UnsafeRawBufferPointer) -> (path: [UInt8], ends: [Int]) {
         var reader = Self(path)
-        var (compared, ends): ([UInt8], [Int]) = ([], [])
+        var (normalized, ends): ([UInt8], [Int]) = ([], [])
         while let byte = reader.next() {
-            compared.append(byte)
-            ends.append(reader.endOfPresent)
+            normalized.append(byte)
+            ends.append(reader.currentRawEnd)
         }
-        return (compared, ends)
+        return (normalized, ends)
     }
 
     /// The raw end offset of the last byte read, including any skipped bytes after it.
-    private var endOfPresent: Int {
+    private var currentRawEnd: Int {
         var ahead = self
-        guard self.isBehindSlash else {
-            if self.position < self.written.count, self.written[self.position] == Octet.semicolon {
+        guard self.isAfterSlash else {
+            if self.position < self.raw.count, self.raw[self.position] == Octet.semicolon {
                 ahead.skipParameters()
             }
             return ahead.position
         }
         var end = self.position
-        while ahead.position < self.written.count, ahead.decoded() == Octet.slash { end = ahead.position }
+        while ahead.position < self.raw.count, ahead.decoded() == Octet.slash { end = ahead.position }
         return end
     }
 
     /// Returns a normalized copy of a request path.
-    package static func compared(_ path: UnsafeRawBufferPointer) -> [UInt8] {
+    package static func normalized(_ path: UnsafeRawBufferPointer) -> [UInt8] {
         var reader = Self(path)
-        var compared: [UInt8] = []
-        while let byte = reader.next() { compared.append(byte) }
-        return compared
+        var normalized: [UInt8] = []
+        while let byte = reader.next() { normalized.append(byte) }
+        return normalized
     }
 
     /// Normalizes a configured path.
-    package static func compared(_ path: String) -> [UInt8] {
-        Array(path.utf8).withUnsafeBytes { compared($0) }
+    package static func normalized(_ path: String) -> [UInt8] {
+        Array(path.utf8).withUnsafeBytes { normalized($0) }
     }
 
     /// Normalizes a configured prefix and removes trailing slashes, so `/` becomes empty.
-    package static func comparedPrefix(_ prefix: String) -> [UInt8] {
-        var compared = self.compared(prefix)
-        while compared.last == Octet.slash { compared.removeLast() }
-        return compared
+    package static func normalizedPrefix(_ prefix: String) -> [UInt8] {
+        var normalized = self.normalized(prefix)
+        while normalized.last == Octet.slash { normalized.removeLast() }
+        return normalized
     }
 
     /// The number of leading slashes and backslashes after the first.
@@ -223,7 +223,7 @@ package struct RequestPath {
     }
 
     /// The path as seen by parsers that read `//host/path` as an authority and a path.
-    package static func behindHost(_ path: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    package static func strippingAuthority(_ path: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard self.extraSlashes(path) > 0 else { return path }
         let rest = path.drop(while: self.isSlash).drop { !self.isSlash($0) }
         guard rest.isEmpty else { return UnsafeRawBufferPointer(rebasing: rest) }

@@ -26,7 +26,7 @@ package struct ResponseHead: Sendable, BitwiseCopyable {
     /// Always false for a close-delimited body.
     package var keepAlive = false
     /// Whether Connection holds options other than close, keep-alive and upgrade.
-    package var connectionNamesFields = false
+    package var connectionListsHeaders = false
     /// Whether the response has Upgrade and lists it in Connection.
     package var hasUpgrade = false
 }

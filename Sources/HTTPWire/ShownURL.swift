@@ -3,31 +3,31 @@
 /// Otherwise anyone with log access could reuse tokens, OAuth codes and URL signatures.
 package enum URLRedactor {
     /// The replacement for secret values, following OpenTelemetry's conventions.
-    private static let mark: StaticString = "REDACTED"
+    private static let placeholder: StaticString = "REDACTED"
     /// A `code` is treated as an OAuth code (RFC 6749 section 4.1.2) if it has this length or comes with `state`.
     ///
     /// This spares values like `404` or a product code.
-    private static let codeLength = 16
+    private static let oauthCodeLengthMin = 16
 
     /// Calls `write` with each slice of the redacted URL or request target.
-    package static func pieces(of url: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
+    package static func forEachSlice(of url: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         let start = url.firstIndex { $0 == Octet.question || $0 == UInt8(ascii: "#") } ?? url.count
-        self.pieces(of: url, from: start, write)
+        self.forEachSlice(of: url, from: start, write)
     }
 
     /// Calls `write` with each slice of the redacted query.
-    package static func pieces(ofQuery query: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
-        self.pieces(of: query, from: 0, write)
+    package static func forEachSlice(ofQuery query: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
+        self.forEachSlice(of: query, from: 0, write)
     }
 
     /// Returns the redacted URL as a string.
-    package static func text(_ url: String) -> String {
+    package static func redacted(_ url: String) -> String {
         var output: [UInt8] = []
-        Array(url.utf8).withUnsafeBytes { url in self.pieces(of: url) { output += $0 } }
+        Array(url.utf8).withUnsafeBytes { url in self.forEachSlice(of: url) { output += $0 } }
         return String(decoding: output, as: UTF8.self)
     }
 
-    private static func pieces(
+    private static func forEachSlice(
         of text: UnsafeRawBufferPointer,
         from start: Int,
         _ write: (UnsafeRawBufferPointer) -> Void
@@ -35,13 +35,13 @@ package enum URLRedactor {
         var reader = QueryParameterReader(text, from: start)
         var written = 0
         // Search at most once to keep the cost linear.
-        lazy var hasState = QueryParameterReader.finds(.state, in: text, from: start)
+        lazy var hasState = QueryParameterReader.contains(.state, in: text, from: start)
         while let (name, depth) = reader.nextName() {
             guard name.isSecret || name == .code else { continue }
             let value = reader.value(depth: depth)
-            guard !value.isEmpty, name != .code || value.count >= self.codeLength || hasState else { continue }
+            guard !value.isEmpty, name != .code || value.count >= self.oauthCodeLengthMin || hasState else { continue }
             write(UnsafeRawBufferPointer(rebasing: text[written..<value.lowerBound]))
-            write(UnsafeRawBufferPointer(self.mark))
+            write(UnsafeRawBufferPointer(self.placeholder))
             written = value.upperBound
             reader.position = written
         }
@@ -63,7 +63,7 @@ private struct QueryParameterReader {
         self.position = start
     }
 
-    static func finds(_ wanted: QueryParameterName, in text: UnsafeRawBufferPointer, from start: Int) -> Bool {
+    static func contains(_ wanted: QueryParameterName, in text: UnsafeRawBufferPointer, from start: Int) -> Bool {
         var reader = Self(text, from: start)
         while let (name, _) = reader.nextName() { if name == wanted { return true } }
         return false
@@ -87,8 +87,8 @@ private struct QueryParameterReader {
     func value(depth: Int) -> Range<Int> {
         var reader = self
         var end = self.position
-        while let (byte, own) = reader.next() {
-            if own <= depth, byte == UInt8(ascii: "&") || byte == UInt8(ascii: "#") { break }
+        while let (byte, byteDepth) = reader.next() {
+            if byteDepth <= depth, byte == UInt8(ascii: "&") || byte == UInt8(ascii: "#") { break }
             end = reader.position
         }
         return self.position..<end
@@ -106,8 +106,8 @@ private struct QueryParameterReader {
             digits += 2
             depth += 1
         }
-        guard digits + 2 <= self.text.count, let high = RequestPath.digit(self.text[digits]),
-            let low = RequestPath.digit(self.text[digits + 1])
+        guard digits + 2 <= self.text.count, let high = RequestPath.hexValue(self.text[digits]),
+            let low = RequestPath.hexValue(self.text[digits + 1])
         else { return (byte, 0) }
         self.position = digits + 2
         return (high << 4 | low, depth)
@@ -137,21 +137,21 @@ private struct QueryParameterName: Equatable {
 
     static let code = Self("code")
     static let state = Self("state")
-    private static let names = [
+    private static let secretNames = [
         "auth", "authorization", "hmac", "jwt", "key", "otp", "pass", "pwd", "samlart", "samlresponse", "sig", "ticket",
     ].map { Self($0) }
     /// Suffixes of secret names such as `user[password]`, `X-Amz-Security-Token` and `client_secret`.
-    private static let endings = [
+    private static let secretSuffixes = [
         "accesskey", "accesskeyid", "apikey", "assertion", "authcode", "authkey", "authorizationcode", "credential",
         "credentials", "devicecode", "passphrase", "passwd", "password", "passwordconfirmation", "privatekey", "secret",
         "secretkey", "sessid", "sessionid", "signature", "subscriptionkey", "token", "tokenhint", "verifier",
     ].map { Self($0) }
     /// Pagination tokens, which are not secret.
-    private static let pages = ["continuationtoken", "nexttoken", "pagetoken", "skiptoken"].map { Self($0) }
+    private static let paginationTokens = ["continuationtoken", "nexttoken", "pagetoken", "skiptoken"].map { Self($0) }
 
     /// Whether the parameter's value must be redacted.
     var isSecret: Bool {
-        (Self.names.contains(self) || Self.endings.contains { self.ends(with: $0) })
-            && !Self.pages.contains { self.ends(with: $0) }
+        (Self.secretNames.contains(self) || Self.secretSuffixes.contains { self.ends(with: $0) })
+            && !Self.paginationTokens.contains { self.ends(with: $0) }
     }
 }

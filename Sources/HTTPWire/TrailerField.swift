@@ -9,7 +9,7 @@ enum TrailerFilter {
     }
 
     /// Whether the name is a hop-by-hop header, which no HTTP version allows as a trailer.
-    static func belongsToConnection(_ name: UnsafeRawBufferPointer) -> Bool {
+    static func isHopByHop(_ name: UnsafeRawBufferPointer) -> Bool {
         switch KnownHeader(name) {
         case .connection, .keepAlive, .proxyConnection, .te, .transferEncoding, .upgrade: true
         default: false

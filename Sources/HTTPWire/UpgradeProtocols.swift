@@ -14,11 +14,11 @@ package struct UpgradeProtocols: Sendable {
     /// upgrades require GET (RFC 6455, section 4.1).
     ///
     /// - Returns: The range of the protocol name; nil for an ordinary request.
-    package func wanted(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> ByteRange? {
+    package func requested(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> ByteRange? {
         let head = parser.request
         guard head.hasUpgrade, head.framing == .none || head.framing == .length(0) else { return nil }
-        for index in 0..<parser.fieldCount where parser.field(index).known == .upgrade {
-            var rest = parser.field(index).value
+        for index in 0..<parser.headerCount where parser.header(index).known == .upgrade {
+            var rest = parser.header(index).value
             while let member = rest.takeMember(of: bytes) {
                 let name = member.slice(of: bytes)
                 guard names.contains(where: { $0.withUnsafeBytes { ASCII.equals(name, lowercase: $0) } }) else {
@@ -33,11 +33,11 @@ package struct UpgradeProtocols: Sendable {
 
 extension HeadParser {
     /// Whether the last parsed response upgrades to exactly the named protocol (case-insensitive).
-    package func changes(to name: UnsafeRawBufferPointer, in bytes: UnsafeRawBufferPointer) -> Bool {
+    package func upgrades(to name: UnsafeRawBufferPointer, in bytes: UnsafeRawBufferPointer) -> Bool {
         guard response.hasUpgrade else { return false }
         var count = 0
-        for index in 0..<fieldCount where field(index).known == .upgrade {
-            var rest = field(index).value
+        for index in 0..<headerCount where header(index).known == .upgrade {
+            var rest = header(index).value
             while let member = rest.takeMember(of: bytes) {
                 guard ASCII.equalsIgnoringCase(member.slice(of: bytes), name) else { return false }
                 count += 1

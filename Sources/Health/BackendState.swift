@@ -25,18 +25,18 @@ package struct BackendCondition: Sendable, Equatable {
     package var isEjected: Bool
     package var isDraining: Bool
     /// Whether the backend's host name has no address.
-    package var isLost: Bool
+    package var isUnresolved: Bool
 
     package init(
         check: CheckHistory.State? = nil,
         isEjected: Bool = false,
         isDraining: Bool = false,
-        isLost: Bool = false
+        isUnresolved: Bool = false
     ) {
         self.check = check
         self.isEjected = isEjected
         self.isDraining = isDraining
-        self.isLost = isLost
+        self.isUnresolved = isUnresolved
     }
 
     /// Whether the backend can accept new work.
@@ -47,7 +47,7 @@ package struct BackendCondition: Sendable, Equatable {
     /// Draining takes precedence over check results, and those over ejection.
     package var state: BackendState {
         if isDraining { return .draining }
-        if isLost { return .down }
+        if isUnresolved { return .down }
         switch check {
         case .down: return .down
         case .unchecked: return .unchecked

@@ -9,14 +9,14 @@ extension ClusterHealthState {
         self.candidates = candidates
         self.faulty = faulty
         chooseCheckers()
-        return settle(now: now)
+        return evaluate(now: now)
     }
 
     /// Replaces a peer's health report, whose ages must be relative to `now`.
     ///
     /// A report from this node is ignored.
-    package mutating func heard(from member: String, _ observation: Observation, now: Duration) -> Change {
-        guard member != own else { return .none }
+    package mutating func receiveReport(from member: String, _ observation: Observation, now: Duration) -> Change {
+        guard member != nodeName else { return .none }
         let earlier = index(of: member).map { records[$0] }
         var record = Record(
             member: member,
@@ -27,85 +27,85 @@ extension ClusterHealthState {
         )
         record.isRefuted = earlier?.isRefuted == true && earlier?.finding.isUp == observation.isUp
         record.isChecker = checkers.contains(member)
-        guard keep(record) else { return .none }
+        guard store(record) else { return .none }
         if earlier?.isRefuted == true, !record.isRefuted { chooseCheckers() }
-        return settle(now: now)
+        return evaluate(now: now)
     }
 
     /// Records a local check, which `history` must include.
     ///
     /// Call it after every check, since it also refreshes the report's age.
-    package mutating func checked(_ history: CheckHistory, now: Duration) -> Change {
+    package mutating func recordCheck(_ history: CheckHistory, now: Duration) -> Change {
         guard isChecking, history.state != .unchecked else { return .none }
         let isUp = history.state == .up
         let finding = HealthRule.CheckResult(isUp: isUp, hasSucceeded: history.hasSucceeded)
-        let previous = index(of: own).map { records[$0] }
+        let previous = index(of: nodeName).map { records[$0] }
         let start: Duration? =
             switch (isUp, previous?.finding.isUp) {
             case (false, _): nil
-            case (true, true): isDoubtful && finding.hasSucceeded ? now : previous?.upSince
+            case (true, true): isDownOnlyByPeers && finding.hasSucceeded ? now : previous?.upSince
             case (true, false): now
             case (true, nil): firstUpSince(now: now)
             }
         let isFound = isUp && start == nil
         let record = Record(
-            member: own,
+            member: nodeName,
             finding: finding,
             streak: history.confirmations,
             checkedAt: now,
             upSince: start,
             foundUpAt: isFound ? previous?.foundUpAt ?? now : nil,
-            isChecker: checkers.contains(own)
+            isChecker: checkers.contains(nodeName)
         )
-        guard keep(record) else { return .none }
-        lookedAt = now
-        looksOwed = max(0, looksOwed - 1)
+        guard store(record) else { return .none }
+        lastCheckAt = now
+        pendingChecks = max(0, pendingChecks - 1)
         isReached = isReached || finding.hasSucceeded
         isFailing = false
         refute(by: finding)
-        return settle(now: now)
+        return evaluate(now: now)
     }
 
     /// Records that requests to the backend succeeded.
     ///
     /// Call it before all other events.
-    package mutating func served(now: Duration) {
+    package mutating func requestsSucceeded(now: Duration) {
         servedAt = now
     }
 
     /// Records that consecutive request failures reached the threshold.
     ///
     /// This may trigger a check but never changes the state.
-    package mutating func failed(now: Duration) -> Change {
+    package mutating func requestsFailed(now: Duration) -> Change {
         // If this node checks the backend anyway, the next result comes soon.
         guard !isChecking else { return .none }
         isFailing = true
-        return Change(checks: settleChecks(now: now))
+        return Change(checks: updateLocalChecks(now: now))
     }
 
     /// Sets whether no backend in the pool is up.
     ///
     /// This may change local checking but never the state.
-    package mutating func needed(_ isNeeded: Bool, now: Duration) -> Change {
-        guard isNeeded != self.isNeeded else { return .none }
-        self.isNeeded = isNeeded
+    package mutating func setPoolDown(_ isPoolDown: Bool, now: Duration) -> Change {
+        guard isPoolDown != self.isPoolDown else { return .none }
+        self.isPoolDown = isPoolDown
         // Whatever brought another backend back, such as a repaired network, may have brought this one back too, perhaps only for
         // this node. Two checks are made, since the first result may come from one that began before that.
-        looksOwed = isNeeded || state != .down ? 0 : 2
-        return Change(checks: settleChecks(now: now))
+        pendingChecks = isPoolDown || state != .down ? 0 : 2
+        return Change(checks: updateLocalChecks(now: now))
     }
 
     /// Drops the health report of a member that died, left or restarted.
-    package mutating func gone(_ member: String, now: Duration) -> Change {
-        guard member != own, let index = index(of: member) else { return .none }
+    package mutating func removeMember(_ member: String, now: Duration) -> Change {
+        guard member != nodeName, let index = index(of: member) else { return .none }
         records.remove(at: index)
         chooseCheckers()
-        return settle(now: now)
+        return evaluate(now: now)
     }
 
     /// Expires stale reports and re-evaluates the state.
     package mutating func tick(now: Duration) -> Change {
-        settle(now: now)
+        evaluate(now: now)
     }
 
     /// When the backend came up, if this node's first result finds it up.

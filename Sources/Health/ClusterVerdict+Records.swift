@@ -24,12 +24,12 @@ extension ClusterHealthState {
 
     /// The result of this node's own checks; nil while there is no recent one.
     var finding: HealthRule.CheckResult? {
-        records.first { $0.member == own }?.finding
+        records.first { $0.member == nodeName }?.finding
     }
 
     /// The other members' health reports that were not contradicted.
-    var heard: [Record] {
-        records.filter { !$0.isRefuted && $0.member != own }
+    var peerReports: [Record] {
+        records.filter { !$0.isRefuted && $0.member != nodeName }
     }
 
     /// The records that count as votes: the checkers' records, or all records if there are none.
@@ -41,13 +41,13 @@ extension ClusterHealthState {
     /// Stores a report, evicting the oldest non-checker's report if full.
     ///
     /// Returns false if none can be evicted.
-    mutating func keep(_ record: Record) -> Bool {
+    mutating func store(_ record: Record) -> Bool {
         if let index = index(of: record.member) {
             records[index] = record
             return true
         }
-        if records.count >= Self.recordsMax, record.member != own {
-            let others = records.indices.filter { records[$0].member != own && !records[$0].isChecker }
+        if records.count >= Self.recordsMax, record.member != nodeName {
+            let others = records.indices.filter { records[$0].member != nodeName && !records[$0].isChecker }
             guard let stalest = others.min(by: { records[$0].checkedAt < records[$1].checkedAt }) else { return false }
             records.remove(at: stalest)
         }
@@ -58,7 +58,7 @@ extension ClusterHealthState {
     /// Chooses the checkers that this node relies on.
     mutating func chooseCheckers() {
         let refuted = Set(records.lazy.filter(\.isRefuted).map(\.member))
-        let able = candidates.filter { $0 == own || !faulty.contains($0) && !refuted.contains($0) }
+        let able = candidates.filter { $0 == nodeName || !faulty.contains($0) && !refuted.contains($0) }
         checkers = Array(able.prefix(CheckerAssignment.checkerCount))
         for index in records.indices { records[index].isChecker = checkers.contains(records[index].member) }
     }
@@ -67,7 +67,7 @@ extension ClusterHealthState {
     mutating func refute(by finding: HealthRule.CheckResult) {
         guard finding.isSettled else { return }
         var isChanged = false
-        for index in records.indices where records[index].member != own && records[index].finding.isSettled {
+        for index in records.indices where records[index].member != nodeName && records[index].finding.isSettled {
             let isRefuted = records[index].finding != finding
             isChanged = isChanged || isRefuted != records[index].isRefuted
             records[index].isRefuted = isRefuted

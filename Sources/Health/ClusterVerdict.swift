@@ -24,26 +24,26 @@ package struct ClusterHealthState: Sendable, Equatable {
         ///
         /// New checkers start within ``CheckSchedule/firstDelayMax`` and finish within a timeout, plus one second for
         /// gossip. So if all checkers die together, their successors start before the rest of the cluster does.
-        package var patience: Duration
+        package var reportTimeout: Duration
         /// How long this node relies on others' health reports that a backend is down, before it checks that itself.
         ///
         /// Ten intervals: thirty nodes that check so rarely cause as many checks as the three checkers.
-        package var trust: Duration
+        package var downRecheckInterval: Duration
         /// How long after a successful request the others' health reports cannot take the backend out of use.
         ///
         /// Half an interval, and at most a second. This does not delay taking out a backend that dies: its checkers need longer
         /// from the first failed check to the one that reaches their threshold. With a threshold of 1, this node's own first
         /// failed check is enough.
-        package var proof: Duration
+        package var successGracePeriod: Duration
 
         /// Derives the timing from a health check's unjittered interval and timeout.
         package init(interval: Duration, timeout: Duration) {
             let travel = Duration.seconds(1)
             let longest: Duration = interval + interval * CheckSchedule.jitter + timeout
             freshFor = longest * 2 + travel
-            patience = CheckSchedule.firstWithin + timeout + travel
-            trust = interval * 10
-            proof = min(interval / 2, travel)
+            reportTimeout = CheckSchedule.firstDelayMax + timeout + travel
+            downRecheckInterval = interval * 10
+            successGracePeriod = min(interval / 2, travel)
         }
     }
 
@@ -115,10 +115,10 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// Whether this node checks the backend.
     package internal(set) var isChecking = false
     /// Whether no backend of the pool is up.
-    package internal(set) var isNeeded = false
+    package internal(set) var isPoolDown = false
     /// The report timing, which a reload may change.
     package var timing: Timing
-    let own: String
+    let nodeName: String
     let isAdded: Bool
     /// The fresh reports in order of first arrival.
     ///
@@ -133,11 +133,11 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// When a request of this node to the backend was last known to have succeeded; nil before the first.
     package internal(set) var servedAt: Duration?
     /// When this node's latest own check ended; nil before the first.
-    var lookedAt: Duration?
+    var lastCheckAt: Duration?
     /// When the state last became up.
     var cameUpAt: Duration?
     /// Checks still to be made because another backend of the pool has come back.
-    var looksOwed = 0
+    var pendingChecks = 0
     /// Whether requests have failed and no check has ended since.
     var isFailing = false
     /// Whether the last evaluation found a reason for an immediate check.
@@ -151,14 +151,14 @@ package struct ClusterHealthState: Sendable, Equatable {
     /// joins a running pool, as on reload, and so comes up with its first result. At node startup it may have been up
     /// for long.
     package init(
-        own: String,
+        nodeName: String,
         timing: Timing,
         state: CheckHistory.State = .unchecked,
         isAdded: Bool = false,
         now: Duration
     ) {
         self.state = state
-        self.own = own
+        self.nodeName = nodeName
         self.timing = timing
         self.isAdded = isAdded
         isReached = state == .up
@@ -170,18 +170,18 @@ package struct ClusterHealthState: Sendable, Equatable {
     package var nextEvent: Duration? {
         let stale = records.lazy.map { $0.checkedAt + timing.freshFor }.min()
         // The event is only needed until this node has begun to check.
-        let silence = isChecking ? nil : silentSince.map { $0 + timing.patience }
-        let look = isChecking || state != .down ? nil : lookedAt.map { $0 + timing.trust }
+        let silence = isChecking ? nil : silentSince.map { $0 + timing.reportTimeout }
+        let look = isChecking || state != .down ? nil : lastCheckAt.map { $0 + timing.downRecheckInterval }
         return .earlier(stale, .earlier(silence, look))
     }
 
     /// Whether the backend is down by the peers' thresholds but not yet by the local one, so it can serve as a last
     /// resort.
-    package var isDoubtful: Bool { state == .down && finding?.isUp == true }
+    package var isDownOnlyByPeers: Bool { state == .down && finding?.isUp == true }
 
     /// This node's report for its peers, with current ages, if it has one.
-    package func ownObservation(now: Duration) -> Observation? {
-        index(of: own).map { index in
+    package func localObservation(now: Duration) -> Observation? {
+        index(of: nodeName).map { index in
             let record = records[index]
             return Observation(
                 isUp: record.finding.isUp,

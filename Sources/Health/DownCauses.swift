@@ -6,12 +6,12 @@ import Base
 /// ejection.
 package struct DownCauses: Sendable, Equatable {
     package struct Cause: Sendable, Equatable {
-        package var text: String
+        package var message: String
         /// The monotonic time at which the backend went down.
         package var since: Duration
 
-        package init(text: String, since: Duration) {
-            self.text = String(text.prefix(DownCauses.lengthMax))
+        package init(message: String, since: Duration) {
+            self.message = String(message.prefix(DownCauses.lengthMax))
             self.since = since
         }
     }
@@ -29,27 +29,27 @@ package struct DownCauses: Sendable, Equatable {
     package var first: Cause? { host ?? check ?? ejection }
 
     /// Sets whether the backend's host name has no address.
-    package mutating func setLost(_ isLost: Bool, now: Duration) {
-        host = isLost ? host ?? Cause(text: "its host name has no address", since: now) : nil
+    package mutating func setUnresolved(_ isUnresolved: Bool, now: Duration) {
+        host = isUnresolved ? host ?? Cause(message: "its host name has no address", since: now) : nil
     }
 
     /// The backend went down by the checks of this node or other members.
-    package mutating func wentDown(_ text: String, now: Duration) {
-        check = Cause(text: text, since: now)
+    package mutating func wentDown(_ message: String, now: Duration) {
+        check = Cause(message: message, since: now)
     }
 
     /// A further check failed, perhaps for another reason.
-    package mutating func failedAgain(_ text: String) {
-        check = check.map { Cause(text: text, since: $0.since) }
+    package mutating func failedAgain(_ message: String) {
+        check = check.map { Cause(message: message, since: $0.since) }
     }
 
     /// Clears the health check cause.
     package mutating func cameUp() { check = nil }
 
     /// The backend was ejected because requests to it failed.
-    package mutating func ejected(_ text: String, now: Duration) {
-        ejection = Cause(text: text, since: now)
+    package mutating func ejected(_ message: String, now: Duration) {
+        ejection = Cause(message: message, since: now)
     }
 
-    package mutating func returned() { ejection = nil }
+    package mutating func ejectionEnded() { ejection = nil }
 }

@@ -5,8 +5,8 @@ import Synchronization
 /// The usual case, a success after a success, is one relaxed load and writes nothing.
 package final class FailureStreak: Sendable {
     /// A flag bit above any count: set from ``takeSuccess()`` until the next success.
-    private static let awaited = 1 << 48
-    private let failures = Atomic<Int>(awaited)
+    private static let noSuccessFlag = 1 << 48
+    private let failures = Atomic<Int>(noSuccessFlag)
     /// When a request-specific failure was last counted, by request key.
     ///
     /// Holds at most `threshold` entries since the last success.
@@ -15,12 +15,12 @@ package final class FailureStreak: Sendable {
     package init() {}
 
     /// Failures since the last success.
-    package var count: Int { failures.load(ordering: .relaxed) % Self.awaited }
+    package var count: Int { failures.load(ordering: .relaxed) % Self.noSuccessFlag }
 
     /// Whether an exchange has succeeded since the last call, or since the beginning.
     package func takeSuccess() -> Bool {
-        guard failures.load(ordering: .relaxed) < Self.awaited else { return false }
-        return failures.bitwiseOr(Self.awaited, ordering: .relaxed).oldValue < Self.awaited
+        guard failures.load(ordering: .relaxed) < Self.noSuccessFlag else { return false }
+        return failures.bitwiseOr(Self.noSuccessFlag, ordering: .relaxed).oldValue < Self.noSuccessFlag
     }
 
     /// An exchange succeeded: the streak ends.
@@ -33,7 +33,7 @@ package final class FailureStreak: Sendable {
     /// Exactly one in every `threshold` consecutive calls returns true, even across event loops. A backend that could
     /// not be ejected the first time is thus reported again if it keeps failing.
     package func recordFailure(threshold: Int) -> Bool {
-        failures.wrappingAdd(1, ordering: .relaxed).newValue % Self.awaited % max(1, threshold) == 0
+        failures.wrappingAdd(1, ordering: .relaxed).newValue % Self.noSuccessFlag % max(1, threshold) == 0
     }
 
     /// Records a failure that the request itself may have caused, ignoring repeats of that request within `window`.

@@ -6,7 +6,7 @@ package struct FaultyMemberDetector: Sendable {
     /// The minimum number of backends that a member must report down.
     ///
     /// One alone does not implicate the member.
-    private static let leastDown = 2
+    private static let downCountMin = 2
 
     private struct Count {
         var up = 0
@@ -20,7 +20,7 @@ package struct FaultyMemberDetector: Sendable {
     /// Counts the members' health reports on one backend.
     package mutating func count(_ verdict: ClusterHealthState) {
         guard verdict.state == .up else { return }
-        for record in verdict.records where record.member != verdict.own {
+        for record in verdict.records where record.member != verdict.nodeName {
             if record.finding.isUp {
                 counts[record.member, default: Count()].up += 1
             } else {
@@ -31,6 +31,6 @@ package struct FaultyMemberDetector: Sendable {
 
     /// The names of the members that appear to be faulty.
     package var names: Set<String> {
-        Set(counts.filter { $0.value.down >= Self.leastDown && $0.value.down > $0.value.up }.keys)
+        Set(counts.filter { $0.value.down >= Self.downCountMin && $0.value.down > $0.value.up }.keys)
     }
 }

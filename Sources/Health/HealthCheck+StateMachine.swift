@@ -19,7 +19,7 @@ package struct HealthCheckStateMachine: Sendable {
         /// The response's status is none of the expected ones.
         case status(Int)
         /// The connection broke, or the response was invalid.
-        case invalidAnswer
+        case invalidResponse
     }
 
     package enum Action: Sendable, Equatable {
@@ -55,7 +55,7 @@ package struct HealthCheckStateMachine: Sendable {
         /// A connection is being opened. Can become awaiting a response, idle or stopped.
         case connecting
         /// The request was sent. Can become connecting, idle or stopped.
-        case awaitingAnswer
+        case awaitingResponse
         /// The checks have ended for good; all events are ignored.
         case stopped
     }
@@ -94,9 +94,9 @@ package struct HealthCheckStateMachine: Sendable {
     /// The fast recheck delay for when peers report the backend down but the local threshold is not reached.
     ///
     /// Nil unless idle.
-    package func soonDelay(using random: inout some RandomNumberGenerator) -> Duration? {
+    package func fastDelay(using random: inout some RandomNumberGenerator) -> Duration? {
         guard state == .idle else { return nil }
-        return schedule.soonDelay(threshold: history.unhealthyThreshold, using: &random)
+        return schedule.fastDelay(threshold: history.unhealthyThreshold, using: &random)
     }
 
     /// Handles an established connection.
@@ -106,35 +106,35 @@ package struct HealthCheckStateMachine: Sendable {
         case .tcp:
             return conclude(nil, using: &random)
         case .http, .exchange:
-            state = .awaitingAnswer
+            state = .awaitingResponse
             return .sendRequest(check: check)
         }
     }
 
     /// Returns to connecting, because the request could not be delivered and another backend address is being tried.
-    package mutating func beganAnew(check: UInt64) {
-        if state == .awaitingAnswer, check == self.check { state = .connecting }
+    package mutating func reconnecting(check: UInt64) {
+        if state == .awaitingResponse, check == self.check { state = .connecting }
     }
 
     /// Handles the final response head of an HTTP check.
-    package mutating func answered(
+    package mutating func receivedResponse(
         check: UInt64,
         status: Int,
         using random: inout some RandomNumberGenerator
     ) -> Action {
-        guard state == .awaitingAnswer, check == self.check, case .http(let expected) = kind else { return .none }
+        guard state == .awaitingResponse, check == self.check, case .http(let expected) = kind else { return .none }
         let isExpected = expected.contains { $0.contains(status) }
         return conclude(isExpected ? nil : .status(status), using: &random)
     }
 
     /// Handles the response to a ``Kind/exchange`` check.
-    package mutating func answered(
+    package mutating func receivedResponse(
         check: UInt64,
         isExpected: Bool,
         using random: inout some RandomNumberGenerator
     ) -> Action {
-        guard state == .awaitingAnswer, check == self.check, kind == .exchange else { return .none }
-        return conclude(isExpected ? nil : .invalidAnswer, using: &random)
+        guard state == .awaitingResponse, check == self.check, kind == .exchange else { return .none }
+        return conclude(isExpected ? nil : .invalidResponse, using: &random)
     }
 
     /// Handles a failed connect, a broken connection or an invalid response.
@@ -142,13 +142,13 @@ package struct HealthCheckStateMachine: Sendable {
         guard check == self.check else { return .none }
         switch state {
         case .connecting: return conclude(.connect, using: &random)
-        case .awaitingAnswer: return conclude(.invalidAnswer, using: &random)
+        case .awaitingResponse: return conclude(.invalidResponse, using: &random)
         case .idle, .stopped: return .none
         }
     }
 
     /// Schedules the next check without recording a result, after a failure that was not the backend's.
-    package mutating func unmade(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+    package mutating func skipped(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
         guard state == .connecting, check == self.check else { return .none }
         state = .idle
         return .schedule(after: schedule.nextDelay(using: &random))
@@ -156,13 +156,13 @@ package struct HealthCheckStateMachine: Sendable {
 
     /// Handles a check's timeout.
     package mutating func timedOut(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard check == self.check, state == .connecting || state == .awaitingAnswer else { return .none }
+        guard check == self.check, state == .connecting || state == .awaitingResponse else { return .none }
         return conclude(.timeout, using: &random)
     }
 
     /// Stops checking the backend.
     package mutating func stop() -> Action {
-        let wasChecking = state == .connecting || state == .awaitingAnswer
+        let wasChecking = state == .connecting || state == .awaitingResponse
         state = .stopped
         return wasChecking ? .abandon(check: check) : .none
     }

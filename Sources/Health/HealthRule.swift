@@ -48,7 +48,7 @@ package enum HealthRule {
     ///
     /// For an up backend, a majority's latest checks must have failed. For a down backend, any success suffices. An
     /// unchecked backend already has its first check in progress.
-    package static func isInDoubt(_ state: CheckHistory.State, others: some Collection<CheckResult>) -> Bool {
+    package static func needsImmediateCheck(_ state: CheckHistory.State, others: some Collection<CheckResult>) -> Bool {
         switch state {
         case .up: others.count { !$0.hasSucceeded } * 2 > others.count
         case .down: others.contains(where: \.hasSucceeded)

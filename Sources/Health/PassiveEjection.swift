@@ -21,7 +21,7 @@ package struct PassiveEjection: Sendable, Equatable {
 
         /// The maximum number of ejected backends: `percentMax` of the pool but at least one, or none if it is 0 or the
         /// pool has one backend.
-        package func most(of count: Int) -> Int {
+        package func maxEjected(of count: Int) -> Int {
             guard percentMax > 0, count > 1 else { return 0 }
             return max(1, count * min(100, percentMax) / 100)
         }
@@ -36,7 +36,7 @@ package struct PassiveEjection: Sendable, Equatable {
         /// Other failures, such as an error status or a timeout.
         ///
         /// A passing health check proves nothing.
-        case answers
+        case responses
     }
 
     /// The result of reaching the failure threshold.
@@ -58,7 +58,7 @@ package struct PassiveEjection: Sendable, Equatable {
     /// Whether a successful check ends the present ejection.
     private var endsWithCheck = false
     /// When a check last ended an ejection.
-    private var checkedBackAt: Duration?
+    private var restoredByCheckAt: Duration?
 
     package init() {}
 
@@ -76,27 +76,27 @@ package struct PassiveEjection: Sendable, Equatable {
     package mutating func failuresReached(
         _ limits: Limits,
         isAllowed: Bool,
-        cause: Cause = .answers,
+        cause: Cause = .responses,
         servedAt: Duration? = nil,
         now: Duration
     ) -> Outcome {
         guard !isActive else { return .alreadyEjected }
         guard isAllowed else { return .limitReached }
         ejections = max(0, ejections - quietIntervals(of: limits.base, now: now)) + 1
-        let lasting = min(limits.base * ejections, limits.longest)
+        let duration = min(limits.base * ejections, limits.longest)
         // Cap the count at the maximum duration, since a higher one would only take longer to decay.
-        if lasting == limits.longest { ejections = Int((limits.longest / limits.base).rounded(.up)) }
-        until = now + lasting
+        if duration == limits.longest { ejections = Int((limits.longest / limits.base).rounded(.up)) }
+        until = now + duration
         // If no request has succeeded since a check ended an ejection, the checks are missing the problem.
-        let isCheckRight = checkedBackAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
+        let isCheckRight = restoredByCheckAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
         endsWithCheck = cause == .connections && isCheckRight
-        return .ejected(until: now + lasting)
+        return .ejected(until: now + duration)
     }
 
     /// A check has succeeded; returns whether that ended an ejection.
-    package mutating func checked(now: Duration) -> Bool {
+    package mutating func checkSucceeded(now: Duration) -> Bool {
         guard isActive, endsWithCheck else { return false }
-        checkedBackAt = now
+        restoredByCheckAt = now
         return end(now: now)
     }
 

@@ -15,7 +15,7 @@ package enum SourceProduct: String, Sendable, CaseIterable {
     }
 
     /// Words that begin a section in HAProxy's files.
-    static let sections: Set<String> = [
+    static let haproxySections: Set<String> = [
         "global", "defaults", "frontend", "backend", "listen", "peers", "resolvers", "userlist", "mailers", "program",
         "cache", "http-errors", "ring", "log-forward", "fcgi-app", "crt-store", "traces", "log-profile", "acme",
     ]
@@ -23,7 +23,7 @@ package enum SourceProduct: String, Sendable, CaseIterable {
     /// Detects the product from the first distinctive line.
     ///
     /// Returns nil if there is none.
-    package static func of(_ text: String) -> Self? {
+    package static func detect(_ text: String) -> Self? {
         var hasName = false
         for line in text.split(whereSeparator: \.isNewline) {
             let line = line.prefix { $0 != "#" }
@@ -35,7 +35,7 @@ package enum SourceProduct: String, Sendable, CaseIterable {
             {
                 return .nginx
             }
-            if sections.contains(String(first)), words.dropFirst().first != "=" { return .haproxy }
+            if haproxySections.contains(String(first)), words.dropFirst().first != "=" { return .haproxy }
             // The brace of a block may have a line of its own, below the block's name.
             if hasName, first == "{" { return .nginx }
             hasName = true

@@ -33,7 +33,7 @@ package struct ImportRemark: Hashable, Sendable {
     /// The severity.
     package var kind: Kind
     /// The directive's source position.
-    package var place: FilePosition
+    package var position: FilePosition
     /// The directive as it is written, in one line.
     package var directive: String
     /// The remedy, or a description of the difference.
@@ -47,18 +47,18 @@ final class RemarkCollector {
 
     /// Adds a remark, and returns the comment to write in the directive's place.
     @discardableResult
-    func add(_ kind: ImportRemark.Kind, _ directive: String, at place: FilePosition, _ advice: String) -> String {
-        add([ImportRemark(kind: kind, place: place, directive: directive, advice: advice)]).first ?? ""
+    func add(_ kind: ImportRemark.Kind, _ directive: String, at position: FilePosition, _ advice: String) -> String {
+        add([ImportRemark(kind: kind, position: position, directive: directive, advice: advice)]).first ?? ""
     }
 
     /// Adds the remarks of one block, and returns the comments to write there: one line for all with the same advice.
     func add(_ remarks: [ImportRemark]) -> [String] {
-        let remarks = remarks.map(\.shortened)
+        let remarks = remarks.map(\.truncated)
         for remark in remarks where seen.insert(remark).inserted { all.append(remark) }
         return RemarkGroup.groups(of: remarks.filter { $0.kind != .unneeded }).map { group in
-            let file = group.first.place.file.split(separator: "/").last ?? ""
+            let file = group.first.position.file.split(separator: "/").last ?? ""
             let word = [.refused: "denied; ", .unserved: "returns 501; "][group.first.kind] ?? ""
-            return "\(file):\(group.first.place.line): \(group.directives): \(word)\(group.first.advice)"
+            return "\(file):\(group.first.position.line): \(group.directives): \(word)\(group.first.advice)"
         }
     }
 }
@@ -72,7 +72,7 @@ struct RemarkGroup {
     var directives: String {
         var names = [first.directive]
         for other in others {
-            let name = "\(other.name) (\(other.place.line))"
+            let name = "\(other.name) (\(other.position.line))"
             if !names.contains(name) { names.append(name) }
         }
         return names.joined(separator: ", ")
@@ -83,7 +83,7 @@ struct RemarkGroup {
         var groups: [Self] = []
         var indices: [String: Int] = [:]
         for remark in remarks {
-            let key = "\(remark.kind) \(remark.place.file) \(remark.advice)"
+            let key = "\(remark.kind) \(remark.position.file) \(remark.advice)"
             if let index = indices[key] {
                 groups[index].others.append(remark)
             } else {
@@ -100,14 +100,14 @@ struct RemarkGroup {
 extension [ImportRemark] {
     /// The report for standard error: problems first, then directives that need no action.
     package var lines: [String] {
-        let told = RemarkGroup.groups(of: filter { $0.kind != .unneeded }).map { group in
-            "\(group.first.place): \(group.first.kind.text): \(group.directives): \(group.first.advice)"
+        let reported = RemarkGroup.groups(of: filter { $0.kind != .unneeded }).map { group in
+            "\(group.first.position): \(group.first.kind.text): \(group.directives): \(group.first.advice)"
         }
         let unneeded = filter { $0.kind == .unneeded }
-        let files = unneeded.map(\.place.file).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
-        return told
+        let files = unneeded.map(\.position.file).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
+        return reported
             + files.map { file in
-                let names = unneeded.filter { $0.place.file == file }.map { "\($0.name) (\($0.place.line))" }
+                let names = unneeded.filter { $0.position.file == file }.map { "\($0.name) (\($0.position.line))" }
                 return "\(file): nothing to do for: \(names.joined(separator: ", "))"
             }
     }
@@ -117,12 +117,12 @@ extension ImportRemark {
     /// The directive without its values.
     fileprivate var name: String {
         let words = directive.split(separator: " ")
-        let count = words.first.map { HAProxyKeywordTable.pairs.contains(String($0)) } ?? false ? 2 : 1
+        let count = words.first.map { HAProxyKeywordTable.compoundKeywords.contains(String($0)) } ?? false ? 2 : 1
         return words.prefix(count).joined(separator: " ")
     }
 
     /// The remark with a long directive cut off.
-    fileprivate var shortened: Self {
+    fileprivate var truncated: Self {
         var remark = self
         if directive.count > 80 { remark.directive = directive.prefix(77) + "..." }
         return remark

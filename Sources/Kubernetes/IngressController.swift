@@ -6,7 +6,7 @@ package final class IngressController: Sendable {
     /// The controller's interface to its node.
     package struct NodeCallbacks: Sendable {
         /// Returns the active configuration from the file.
-        package var file: @Sendable () -> Configuration
+        package var fileConfiguration: @Sendable () -> Configuration
         /// Replaces backend lists by name.
         ///
         /// A nil value removes the list.
@@ -16,22 +16,22 @@ package final class IngressController: Sendable {
         /// Returns false if the call must be retried.
         package var apply: @Sendable (SourceState) async -> Bool
         /// Returns the errors in the active configuration fragments.
-        package var faults: @Sendable () -> [FragmentError]
+        package var diagnostics: @Sendable () -> [FragmentError]
         /// Queries one cluster member, or all, and returns responses by member name.
         ///
         /// Nil if queries are not allowed.
-        package var ask: (@Sendable (_ question: [UInt8], _ member: String?) async -> [String: [UInt8]])?
+        package var queryMembers: (@Sendable (_ question: [UInt8], _ member: String?) async -> [String: [UInt8]])?
         /// This node's member name.
         package var name: String
 
         package init(
             name: String,
-            file: @escaping @Sendable () -> Configuration,
+            fileConfiguration: @escaping @Sendable () -> Configuration,
             supply: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
             apply: @escaping @Sendable (SourceState) async -> Bool,
-            faults: @escaping @Sendable () -> [FragmentError]
+            diagnostics: @escaping @Sendable () -> [FragmentError]
         ) {
-            (self.name, self.file, self.supply, self.apply, self.faults) = (name, file, supply, apply, faults)
+            (self.name, self.fileConfiguration, self.supply, self.apply, self.diagnostics) = (name, fileConfiguration, supply, apply, diagnostics)
         }
     }
 
@@ -64,14 +64,14 @@ package final class IngressController: Sendable {
         /// Pending API writes for the active Gateways and routes.
         var writes: [any PendingWrite] = []
         /// The last failure to write a status or event, and how long to report it.
-        var writeTrouble: (text: String, until: ContinuousClock.Instant)?
+        var writeProblem: (text: String, until: ContinuousClock.Instant)?
     }
 
     /// The interval between checks for changes.
     private static let interval = Duration.milliseconds(50)
     /// After applying routes, wait this multiple of the time taken, to batch further changes.
-    private static let pauseFactor = 16
-    private static let pauseMax = Duration.seconds(5)
+    private static let batchDelayFactor = 16
+    private static let maxBatchDelay = Duration.seconds(5)
 
     private let source: KubernetesSource
     private let server: KubernetesClient
@@ -89,61 +89,61 @@ package final class IngressController: Sendable {
 
     /// Whether the objects have been applied, with a description of the sync state.
     package var readiness: (isReady: Bool, detail: String) {
-        let trouble = store.trouble.map { "the API server \($0)" }
-        guard state.withLock({ $0.served != nil }) else { return (false, trouble ?? "reading the objects") }
-        return (true, trouble.map { "using the last known state; \($0)" } ?? "up to date")
+        let problem = store.problem.map { "the API server \($0)" }
+        guard state.withLock({ $0.served != nil }) else { return (false, problem ?? "reading the objects") }
+        return (true, problem.map { "using the last known state; \($0)" } ?? "up to date")
     }
 
     /// Lists and translates all objects once, for a configuration check.
-    package func look(for file: Configuration) async -> SourceState {
+    package func fetchOnce(for fileConfiguration: Configuration) async -> SourceState {
         do throws(APIFailure) {
             for watch in watches { _ = try await watch.list(from: server) }
         } catch {
-            return SourceState(trouble: "the API server \(error.text)")
+            return SourceState(watchError: "the API server \(error.message)")
         }
         var translator = ObjectTranslator(source, checks: checks)
-        let listeners = IngressRouteBuilder.Listener.all(of: file)
+        let listeners = IngressRouteBuilder.Listener.all(of: fileConfiguration)
         var state = translator.translate(store.objects, after: ObjectChanges(), for: listeners).state
-        state.trouble = trouble
+        state.watchError = problem
         return state
     }
 
     /// Runs the controller until the task is cancelled.
     package func run(for node: NodeCallbacks) async {
         // API requests end only by timeout, so use unstructured tasks that shutdown does not wait for.
-        let requests = watches.map { watch in Task { await watch.follow(self.server) } } + [Task { await report(node) }]
+        let requests = watches.map { watch in Task { await watch.run(self.server) } } + [Task { await report(node) }]
         defer { for task in requests { task.cancel() } }
         await withTaskGroup(of: Void.self) { group in
             group.addTask { await self.translate(for: node) }
             group.addTask { await self.copyFromMembers(node) }
-            while await Self.pause(Self.interval) { self.supplyChanges(to: node) }
+            while await Self.sleep(Self.interval) { self.supplyChanges(to: node) }
         }
     }
 
     /// Sleeps, and returns false if the task is cancelled.
-    private static func pause(_ time: Duration) async -> Bool { (try? await Task.sleep(for: time)) != nil }
+    private static func sleep(_ time: Duration) async -> Bool { (try? await Task.sleep(for: time)) != nil }
 
     // MARK: Routes
 
     private func translate(for node: NodeCallbacks) async {
         var translator = ObjectTranslator(source, checks: checks)
         var applied: (state: SourceState, listeners: [IngressRouteBuilder.Listener], mayWrite: Bool)?
-        var pause = Self.interval
-        while await Self.pause(pause) {
-            pause = Self.interval
-            guard store.knows(kinds) else { continue }
-            let (listeners, trouble) = (IngressRouteBuilder.Listener.all(of: node.file()), self.trouble)
-            let mayWrite = knowsGateways
-            let changes = store.change { $0.takeChanges() }
+        var delay = Self.interval
+        while await Self.sleep(delay) {
+            delay = Self.interval
+            guard store.hasSynced(kinds) else { continue }
+            let (listeners, problem) = (IngressRouteBuilder.Listener.all(of: node.fileConfiguration()), self.problem)
+            let mayWrite = hasAllGatewayKinds
+            let changes = store.update { $0.takeChanges() }
             let isSame =
-                applied?.listeners == listeners && applied?.state.trouble == trouble && applied?.mayWrite == mayWrite
+                applied?.listeners == listeners && applied?.state.watchError == problem && applied?.mayWrite == mayWrite
             guard !changes.isEmpty || !isSame else { continue }
             let began = ContinuousClock.now
             let outcome = translator.translate(store.objects, after: changes, for: listeners)
             var added = outcome.state
-            added.trouble = trouble
+            added.watchError = problem
             // Supply backends before new pools appear. Old pools keep theirs until they are removed.
-            need(outcome.ports, node)
+            supplyNewPorts(outcome.ports, node)
             if added == applied?.state ? true : await node.apply(added) {
                 let isFirst = state.withLock { state in
                     defer { (state.served, state.writes) = (outcome.served, mayWrite ? outcome.writes : []) }
@@ -151,36 +151,36 @@ package final class IngressController: Sendable {
                 }
                 forgetUnneeded(node)
                 applied = (added, listeners, mayWrite)
-                if !isFirst { pause = min(max(pause, (.now - began) * Self.pauseFactor), Self.pauseMax) }
+                if !isFirst { delay = min(max(delay, (.now - began) * Self.batchDelayFactor), Self.maxBatchDelay) }
             } else {
-                (applied, pause) = (nil, .seconds(1))
+                (applied, delay) = (nil, .seconds(1))
             }
         }
     }
 
-    private var trouble: String? {
-        if let trouble = store.trouble { return "the API server \(trouble); using the last known state" }
-        if let (text, until) = state.withLock({ $0.writeTrouble }), until > .now {
+    private var problem: String? {
+        if let problem = store.problem { return "the API server \(problem); using the last known state" }
+        if let (text, until) = state.withLock({ $0.writeProblem }), until > .now {
             return "the API server \(text); statuses or events are not written"
         }
         // A cluster without Gateway API is normal, but missing RBAC permissions are an error.
-        let forbidden = store.refusals.filter { $0.value.status == 403 }.min { $0.key < $1.key }
-        return forbidden.map { "the API server \($0.value.text); Gateways are not kept up to date" }
+        let forbidden = store.rejections.filter { $0.value.status == 403 }.min { $0.key < $1.key }
+        return forbidden.map { "the API server \($0.value.message); Gateways are not kept up to date" }
     }
 
     /// Whether all Gateway API kinds are in sync.
     ///
     /// With partial data, statuses would be wrong and Services deleted.
-    private var knowsGateways: Bool {
+    private var hasAllGatewayKinds: Bool {
         // Releases of Gateway API before 1.1 have no GRPCRoute.
         source.gateways != nil && store.isLive(kinds)
-            && store.refusals.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
+            && store.rejections.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
     }
 
     // MARK: Backends
 
     /// Supplies the backend lists of newly used ports.
-    private func need(_ ports: ShardedTable<KubernetesTranslation.PortUse>, _ node: NodeCallbacks) {
+    private func supplyNewPorts(_ ports: ShardedTable<KubernetesTranslation.PortUse>, _ node: NodeCallbacks) {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
             let objects = store.objects
@@ -219,7 +219,7 @@ package final class IngressController: Sendable {
     private func supplyChanges(to node: NodeCallbacks) {
         // Under the lock, so that no older list overtakes a newer one.
         state.withLock { state in
-            let lists = store.change { [ports = state.ports] objects in
+            let lists = store.update { [ports = state.ports] objects in
                 defer { objects.changedServices = [] }
                 let changed = objects.changedServices.flatMap { ports[$0] ?? [] }
                 return changed.map { ($0.name, Optional($0.backends(in: objects, by: source))) }
@@ -232,19 +232,19 @@ package final class IngressController: Sendable {
 
     private func report(_ node: NodeCallbacks) async {
         var reporter = IngressReporter(source)
-        while await Self.pause(.seconds(1)) {
+        while await Self.sleep(.seconds(1)) {
             guard store.isLive(kinds), case (let served?, let writes) = state.withLock({ ($0.served, $0.writes) })
             else { continue }
-            let due = reporter.due(served: Array(served), writes: writes, faults: node.faults(), in: store.objects)
+            let due = reporter.dueReports(served: Array(served), writes: writes, diagnostics: node.diagnostics(), in: store.objects)
             guard !due.isEmpty else { continue }
             // The in-sync member with the lowest name writes. Two writers during a partition are harmless.
             guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
-                _ = await Self.pause(.seconds(4))
+                _ = await Self.sleep(.seconds(4))
                 continue
             }
             for report in due.prefix(500) where !Task.isCancelled {
                 guard let failure = await reporter.send(report, to: server) else { continue }
-                state.withLock { $0.writeTrouble = (failure.text, .now + IngressReporter.retryInterval * 2) }
+                state.withLock { $0.writeProblem = (failure.message, .now + IngressReporter.retryInterval * 2) }
                 break
             }
         }
@@ -257,42 +257,42 @@ extension IngressController {
     /// How current a member's objects are.
     private enum Freshness: UInt8 {
         /// The member has only its last known state.
-        case old = 1
+        case stale = 1
         case live = 2
     }
 
     /// The prefix of queries to members, optionally followed by a kind and the last key received.
-    private static let question = "kubernetes 1"
+    private static let queryPrefix = "kubernetes 1"
 
     /// Responds to a member's query.
     ///
     /// Returns nil for unrelated queries, or before the first sync.
-    package func answer(_ question: [UInt8]) -> [UInt8]? {
-        guard question.starts(with: Self.question.utf8), store.knows(kinds) else { return nil }
-        let words = String(decoding: question.dropFirst(Self.question.utf8.count), as: UTF8.self).split(separator: " ")
-        guard let kind = words.first else { return [(store.isLive(kinds) ? Freshness.live : .old).rawValue] }
+    package func respond(_ query: [UInt8]) -> [UInt8]? {
+        guard query.starts(with: Self.queryPrefix.utf8), store.hasSynced(kinds) else { return nil }
+        let words = String(decoding: query.dropFirst(Self.queryPrefix.utf8.count), as: UTF8.self).split(separator: " ")
+        guard let kind = words.first else { return [(store.isLive(kinds) ? Freshness.live : .stale).rawValue] }
         return watches.first { $0.name == kind }?.page(after: words.dropFirst().joined())
     }
 
     private func members(_ node: NodeCallbacks) async -> [String: Freshness] {
-        await node.ask?(Array(Self.question.utf8), nil).compactMapValues { $0.first.flatMap(Freshness.init) } ?? [:]
+        await node.queryMembers?(Array(Self.queryPrefix.utf8), nil).compactMapValues { $0.first.flatMap(Freshness.init) } ?? [:]
     }
 
     /// Copies objects from another member while the API server is unavailable, at startup or to this node alone.
     private func copyFromMembers(_ node: NodeCallbacks) async {
-        guard let ask = node.ask else { return }
+        guard let queryMembers = node.queryMembers else { return }
         // Give an unresponsive API server a few seconds at startup.
-        let patience = ContinuousClock.now + .seconds(3)
-        while await Self.pause(store.knows(kinds) ? .seconds(10) : .milliseconds(500)) {
-            let isKnown = store.knows(kinds)
-            guard !store.isLive(kinds), store.trouble != nil || !isKnown && .now > patience else { continue }
+        let deadline = ContinuousClock.now + .seconds(3)
+        while await Self.sleep(store.hasSynced(kinds) ? .seconds(10) : .milliseconds(500)) {
+            let isKnown = store.hasSynced(kinds)
+            guard !store.isLive(kinds), store.problem != nil || !isKnown && .now > deadline else { continue }
             let useful = await members(node).filter { !isKnown || $0.value == .live }
             guard let member = useful.shuffled().max(by: { $0.value.rawValue < $1.value.rawValue })?.key else {
                 continue
             }
             for watch in watches {
                 let isCopied = await watch.copy {
-                    await ask(Array("\(Self.question) \(watch.name) \($0)".utf8), member)[member]
+                    await queryMembers(Array("\(Self.queryPrefix) \(watch.name) \($0)".utf8), member)[member]
                 }
                 if !isCopied { break }
             }

@@ -4,7 +4,7 @@ import Glibc
 final class FileDescriptorSink: LogSink {
     /// The most bytes in one write to anything but a file: a pipe accepts that many either completely or not at all (PIPE_BUF of
     /// pipe(7)), so the lines of several processes do not mix.
-    private static let readerBytesMax = 4_096
+    private static let atomicWriteMax = 4_096
 
     private enum Kind {
         /// A file, which accepts everything at once.
@@ -21,7 +21,7 @@ final class FileDescriptorSink: LogSink {
     private let path: String?
     /// The open descriptor; -1 while there is none.
     private var descriptor: CInt = -1
-    private var isOwn = true
+    private var ownsDescriptor = true
     private var kind = Kind.file
     /// The file's length after a failed write; -1 while it does not matter.
     private var length: off_t = -1
@@ -35,8 +35,8 @@ final class FileDescriptorSink: LogSink {
     init(inherited descriptor: CInt) {
         self.path = nil
         self.descriptor = descriptor
-        self.isOwn = false
-        self.lookAtKind()
+        self.ownsDescriptor = false
+        self.detectKind()
         // The descriptor is opened again in non-blocking mode, so that a reader that hangs cannot block this thread; other users
         // of the original descriptor may rely on blocking writes.
         guard self.kind == .pipe || self.kind == .terminal else { return }
@@ -44,10 +44,10 @@ final class FileDescriptorSink: LogSink {
         let own = Glibc.open("/proc/self/fd/\(descriptor)", flags)
         guard own >= 0 else { return }
         self.descriptor = own
-        self.isOwn = true
+        self.ownsDescriptor = true
     }
 
-    private func lookAtKind() {
+    private func detectKind() {
         var status = stat()
         guard fstat(self.descriptor, &status) == 0 else { return }
         switch status.st_mode & S_IFMT {
@@ -63,7 +63,7 @@ final class FileDescriptorSink: LogSink {
     func open() throws(LogFailure) {
         guard self.descriptor < 0, let path = self.path else { return }
         self.descriptor = try Self.open(path)
-        self.lookAtKind()
+        self.detectKind()
     }
 
     func reopen() throws(LogFailure) {
@@ -71,9 +71,9 @@ final class FileDescriptorSink: LogSink {
         let new = try Self.open(path)
         self.close()
         self.descriptor = new
-        self.isOwn = true
+        self.ownsDescriptor = true
         self.length = -1
-        self.lookAtKind()
+        self.detectKind()
     }
 
     private static func open(_ path: String) throws(LogFailure) -> CInt {
@@ -88,7 +88,7 @@ final class FileDescriptorSink: LogSink {
     }
 
     func close() {
-        if self.isOwn, self.descriptor >= 0 { Glibc.close(self.descriptor) }
+        if self.ownsDescriptor, self.descriptor >= 0 { Glibc.close(self.descriptor) }
         self.descriptor = -1
     }
 
@@ -97,7 +97,7 @@ final class FileDescriptorSink: LogSink {
     func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let part = self.kind == .file ? bytes : Self.wholeLines(bytes)
         // Only an inherited descriptor can block; those opened here are in non-blocking mode.
-        if !self.isOwn, self.kind == .pipe || self.kind == .terminal, !self.isWritable { return self.whenFull }
+        if !self.ownsDescriptor, self.kind == .pipe || self.kind == .terminal, !self.isWritable { return self.whenFull }
         let count =
             self.kind == .socket
             ? send(self.descriptor, part.baseAddress, part.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
@@ -116,8 +116,8 @@ final class FileDescriptorSink: LogSink {
 
     /// As many whole lines as fit in one write, or a part of a long line.
     private static func wholeLines(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        guard bytes.count > self.readerBytesMax else { return bytes }
-        let part = bytes[..<self.readerBytesMax]
+        guard bytes.count > self.atomicWriteMax else { return bytes }
+        let part = bytes[..<self.atomicWriteMax]
         let end = part.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? part.endIndex
         return UnsafeRawBufferPointer(rebasing: bytes[..<end])
     }
@@ -129,9 +129,9 @@ final class FileDescriptorSink: LogSink {
     }
 
     func continuation() -> LineContinuation {
-        guard self.kind == .file else { return .again }
+        guard self.kind == .file else { return .rewrite }
         // Another process may have appended to the file after the incomplete line.
-        return self.length >= 0 && self.length == self.currentLength ? .rest : .againBelow
+        return self.length >= 0 && self.length == self.currentLength ? .rest : .rewriteOnNewLine
     }
 
     private var currentLength: off_t {

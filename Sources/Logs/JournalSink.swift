@@ -33,18 +33,18 @@ final class JournalSink: LogSink {
     /// Sends without connecting, since a restarted journal may have a new socket at the same path.
     func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let count =
-            self.address?.use { address, length in
+            self.address?.withSockAddr { address, length in
                 sendto(self.socket, bytes.baseAddress, bytes.count, CInt(MSG_NOSIGNAL), address, length)
             } ?? -1
         guard count < 0 else { return .wrote(bytes.count) }
         switch errno {
         case EINTR: return .wrote(0)
         case EAGAIN, ENOBUFS: return .busy
-        case EMSGSIZE: return .refused
+        case EMSGSIZE: return .rejected
         case let code: return .failed(code)
         }
     }
 
     /// A datagram is sent whole or not at all.
-    func continuation() -> LineContinuation { .again }
+    func continuation() -> LineContinuation { .rewrite }
 }

@@ -6,12 +6,12 @@ import Synchronization
 package final class LogLossCounters: Sendable {
     package struct Losses: Sendable, Equatable {
         /// The number of dropped chunks, each of one or more lines.
-        package var pieces: UInt64 = 0
+        package var chunks: UInt64 = 0
         package var bytes: UInt64 = 0
         package var failures: UInt64 = 0
 
-        package init(pieces: UInt64 = 0, bytes: UInt64 = 0, failures: UInt64 = 0) {
-            self.pieces = pieces
+        package init(chunks: UInt64 = 0, bytes: UInt64 = 0, failures: UInt64 = 0) {
+            self.chunks = chunks
             self.bytes = bytes
             self.failures = failures
         }
@@ -22,12 +22,12 @@ package final class LogLossCounters: Sendable {
     package init() {}
 
     /// The totals so far.
-    package var now: Losses { self.losses.withLock { $0 } }
+    package var current: Losses { self.losses.withLock { $0 } }
 
-    func dropped(pieces: Int, bytes: Int) {
-        guard pieces > 0 else { return }
+    func dropped(chunks: Int, bytes: Int) {
+        guard chunks > 0 else { return }
         self.losses.withLock { losses in
-            losses.pieces &+= UInt64(pieces)
+            losses.chunks &+= UInt64(chunks)
             losses.bytes &+= UInt64(bytes)
         }
     }

@@ -15,13 +15,13 @@ package final class LogOutput: Sendable {
     }
 
     /// The time without progress after which ``close()`` and ``flush()`` stop waiting.
-    private static let silenceMax = Duration.seconds(2)
+    private static let stallTimeout = Duration.seconds(2)
     /// The corresponding timeout while writes fail.
     ///
     /// A restarting journal is back by then.
-    private static let troubleMax = Duration.milliseconds(500)
+    private static let errorTimeout = Duration.milliseconds(500)
     /// The longest time to wait for the last lines, or for the destination to open.
-    private static let closingMax = Duration.seconds(5)
+    private static let closeTimeout = Duration.seconds(5)
 
     private let queue: LogQueue
     private let thread: LogThread
@@ -34,15 +34,15 @@ package final class LogOutput: Sendable {
     ///   - counts: The counters for dropped output.
     ///   - gapNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
-        _ place: Destination,
+        _ destination: Destination,
         bytesMax: Int,
         counts: LogLossCounters,
         gapNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
-        self.queue = LogQueue(bytesMax: bytesMax, tellsGaps: gapNotice != nil, counts: counts)
+        self.queue = LogQueue(bytesMax: bytesMax, reportsGaps: gapNotice != nil, counts: counts)
         self.thread = .shared
         let sink: any LogSink =
-            switch place {
+            switch destination {
             case .file(let path): FileDescriptorSink(path: path)
             case .descriptor(let descriptor): FileDescriptorSink(inherited: descriptor)
             case .journal(let path): JournalSink(path: path)
@@ -67,7 +67,7 @@ package final class LogOutput: Sendable {
     var unwrittenBytes: Int { self.queue.unwrittenBytes }
 
     /// A description of the present problem with the destination; nil when there is none.
-    package var trouble: String? { self.queue.trouble ?? self.queue.reopenTrouble }
+    package var errorMessage: String? { self.queue.errorMessage ?? self.queue.reopenError }
 
     /// Closes a file that was renamed, and continues in a new one with the original name; returns before that is done.
     package func reopen() {
@@ -78,13 +78,13 @@ package final class LogOutput: Sendable {
     /// Waits until the destination opens or fails to.
     ///
     /// - Returns: An error message, or nil on success.
-    package func opening() async -> String? {
-        let end = ContinuousClock.now + Self.closingMax
+    package func waitUntilOpen() async -> String? {
+        let end = ContinuousClock.now + Self.closeTimeout
         while true {
             if self.queue.isOpen { return nil }
-            if let trouble = self.queue.trouble { return trouble }
-            guard ContinuousClock.now < end else { return "timed out after \(Self.closingMax)" }
-            await Self.pause()
+            if let errorMessage = self.queue.errorMessage { return errorMessage }
+            guard ContinuousClock.now < end else { return "timed out after \(Self.closeTimeout)" }
+            await Self.sleepBriefly()
         }
     }
 
@@ -92,7 +92,7 @@ package final class LogOutput: Sendable {
     ///
     /// - Returns: Whether all was written.
     @discardableResult
-    package func written() async -> Bool {
+    package func flush() async -> Bool {
         let begin = ContinuousClock.now
         var (left, progress) = (Int.max, begin)
         while true {
@@ -100,21 +100,21 @@ package final class LogOutput: Sendable {
             guard unwritten > 0 else { return true }
             let now = ContinuousClock.now
             if unwritten < left { (left, progress) = (unwritten, now) }
-            let patience = self.queue.trouble == nil ? Self.silenceMax : Self.troubleMax
-            guard now - progress < patience, now - begin < Self.closingMax else { return false }
-            await Self.pause()
+            let timeout = self.queue.errorMessage == nil ? Self.stallTimeout : Self.errorTimeout
+            guard now - progress < timeout, now - begin < Self.closeTimeout else { return false }
+            await Self.sleepBriefly()
         }
     }
 
     /// Writes the queued lines and closes the destination; later lines are dropped and counted.
     package func close() async {
-        await self.written()
+        await self.flush()
         self.queue.end(dropsRest: true)
         self.thread.wake()
     }
 
     /// Sleeps briefly even if the task is cancelled, which it usually is when logs are flushed at shutdown.
-    private static func pause() async {
+    private static func sleepBriefly() async {
         await Task { try? await Task.sleep(for: .milliseconds(2)) }.value
     }
 }

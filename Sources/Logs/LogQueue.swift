@@ -6,17 +6,17 @@ import Synchronization
 /// of a node show how it ended.
 final class LogQueue: Sendable {
     /// The most queued bytes while nothing can be written: a full disk may stay full for long, and memory is needed for traffic.
-    static let troubledBytesMax = 1 << 20
+    static let failingBytesMax = 1 << 20
 
     /// The next step for the writing thread.
     enum NextStep {
         case write([UInt8])
         /// Write a notice that this many chunks were dropped.
-        case tellGap(Int)
+        case reportGap(Int)
         /// Close the destination, since no more text follows.
         case close
         /// Wait for more.
-        case rest
+        case idle
     }
 
     private enum Ending { case no, whenWritten, now }
@@ -24,53 +24,53 @@ final class LogQueue: Sendable {
     private struct State {
         var waiting = LogChunkQueue()
         /// The unwritten bytes of the current chunk.
-        var underWay = 0
+        var inProgressBytes = 0
         /// The number of chunks dropped since the last notice.
         var gap = 0
         var isOpen = false
         /// Why nothing can be written; nil when there is no problem.
-        var trouble: String?
+        var errorMessage: String?
         var isReopenWanted = false
         /// Why reopening the file after rotation failed, if it did.
-        var reopenTrouble: String?
+        var reopenError: String?
         var ending = Ending.no
     }
 
     private let bytesMax: Int
-    private let tellsGaps: Bool
+    private let reportsGaps: Bool
     private let counts: LogLossCounters
     private let state = Mutex(State())
 
     /// Creates an empty queue.
     ///
     /// If `reportsGaps`, a notice is logged where lines were dropped.
-    init(bytesMax: Int, tellsGaps: Bool, counts: LogLossCounters) {
+    init(bytesMax: Int, reportsGaps: Bool, counts: LogLossCounters) {
         self.bytesMax = bytesMax
-        self.tellsGaps = tellsGaps
+        self.reportsGaps = reportsGaps
         self.counts = counts
     }
 
     // MARK: For the threads that log
 
     /// Appends whole lines; if there is no room, the oldest are dropped.
-    func append(_ piece: [UInt8]) {
+    func append(_ chunk: [UInt8]) {
         // Dropped text is freed after the lock was released, because event loops may wait for the lock.
         let dropped = self.state.withLock { state -> [[UInt8]] in
-            guard state.ending == .no else { return [piece] }
-            state.waiting.append(piece)
-            return self.shorten(&state)
+            guard state.ending == .no else { return [chunk] }
+            state.waiting.append(chunk)
+            return self.trim(&state)
         }
         self.count(dropped)
     }
 
     /// Bytes that are still to be written.
-    var unwrittenBytes: Int { self.state.withLock { $0.waiting.byteCount + $0.underWay } }
+    var unwrittenBytes: Int { self.state.withLock { $0.waiting.byteCount + $0.inProgressBytes } }
 
     /// Why nothing can be written; nil when it can.
-    var trouble: String? { self.state.withLock { $0.trouble } }
+    var errorMessage: String? { self.state.withLock { $0.errorMessage } }
 
     /// Why reopening the file after rotation failed, if it did.
-    var reopenTrouble: String? { self.state.withLock { $0.reopenTrouble } }
+    var reopenError: String? { self.state.withLock { $0.reopenError } }
 
     var isOpen: Bool { self.state.withLock { $0.isOpen } }
 
@@ -81,15 +81,15 @@ final class LogQueue: Sendable {
 
     /// Ends the queue, after writing the queued text or without it.
     func end(dropsRest: Bool) {
-        let (dropped, underWay) = self.state.withLock { state -> ([[UInt8]], Int) in
+        let (dropped, inProgressBytes) = self.state.withLock { state -> ([[UInt8]], Int) in
             guard state.ending != .now else { return ([], 0) }
             state.ending = dropsRest ? .now : .whenWritten
             guard dropsRest else { return ([], 0) }
-            defer { state.underWay = 0 }
-            return (state.waiting.removeAll(), state.underWay)
+            defer { state.inProgressBytes = 0 }
+            return (state.waiting.removeAll(), state.inProgressBytes)
         }
         self.count(dropped)
-        if underWay > 0 { self.counts.dropped(pieces: 1, bytes: underWay) }
+        if inProgressBytes > 0 { self.counts.dropped(chunks: 1, bytes: inProgressBytes) }
     }
 
     // MARK: For the thread that writes
@@ -99,17 +99,17 @@ final class LogQueue: Sendable {
     /// Call this when the previous chunk is finished.
     func next() -> NextStep {
         self.state.withLock { state in
-            if self.tellsGaps, state.gap > 0, state.ending != .now {
+            if self.reportsGaps, state.gap > 0, state.ending != .now {
                 defer { state.gap = 0 }
                 // The notice's length is not known yet. Any positive number marks a write in progress.
-                state.underWay = 1
-                return .tellGap(state.gap)
+                state.inProgressBytes = 1
+                return .reportGap(state.gap)
             }
-            if let piece = state.waiting.takeFirst() {
-                state.underWay = piece.count
-                return .write(piece)
+            if let chunk = state.waiting.takeFirst() {
+                state.inProgressBytes = chunk.count
+                return .write(chunk)
             }
-            return state.ending == .no ? .rest : .close
+            return state.ending == .no ? .idle : .close
         }
     }
 
@@ -125,52 +125,52 @@ final class LogQueue: Sendable {
     var isEnding: Bool { self.state.withLock { $0.ending != .no } }
 
     /// Whether the queue was closed without flushing.
-    var isGivenUp: Bool { self.state.withLock { $0.ending == .now } }
+    var isAborted: Bool { self.state.withLock { $0.ending == .now } }
 
     /// Records that the destination is open and clears any error.
     func opened() {
         self.state.withLock { state in
             state.isOpen = true
-            state.trouble = nil
-            state.reopenTrouble = nil
+            state.errorMessage = nil
+            state.reopenError = nil
         }
     }
 
     /// Records a successful write, which also clears any error.
     func progressed(unwritten: Int) {
         self.state.withLock { state in
-            state.underWay = unwritten
-            state.trouble = nil
+            state.inProgressBytes = unwritten
+            state.errorMessage = nil
         }
     }
 
     /// Records a failure to open or write.
-    func failed(_ trouble: String, unwritten: Int) {
+    func failed(_ errorMessage: String, unwritten: Int) {
         self.counts.failed()
         let dropped = self.state.withLock { state -> [[UInt8]] in
-            state.underWay = unwritten
-            state.trouble = trouble
-            return self.shorten(&state)
+            state.inProgressBytes = unwritten
+            state.errorMessage = errorMessage
+            return self.trim(&state)
         }
         self.count(dropped)
     }
 
     /// Records that reopening failed and the old file stays in use.
-    func keptFormerFile(_ trouble: String) {
+    func reopenFailed(_ errorMessage: String) {
         self.counts.failed()
-        self.state.withLock { $0.reopenTrouble = trouble }
+        self.state.withLock { $0.reopenError = errorMessage }
     }
 
     /// Records that the rest of the current chunk was dropped.
-    func droppedPiece(unwritten: Int) {
-        self.counts.dropped(pieces: 1, bytes: unwritten)
-        self.state.withLock { $0.underWay = 0 }
+    func droppedChunk(unwritten: Int) {
+        self.counts.dropped(chunks: 1, bytes: unwritten)
+        self.state.withLock { $0.inProgressBytes = 0 }
     }
 
-    private func shorten(_ state: inout State) -> [[UInt8]] {
-        let max = state.trouble == nil ? self.bytesMax : min(self.bytesMax, Self.troubledBytesMax)
+    private func trim(_ state: inout State) -> [[UInt8]] {
+        let max = state.errorMessage == nil ? self.bytesMax : min(self.bytesMax, Self.failingBytesMax)
         var dropped: [[UInt8]] = []
-        while state.waiting.byteCount + state.underWay > max, let oldest = state.waiting.takeFirst() {
+        while state.waiting.byteCount + state.inProgressBytes > max, let oldest = state.waiting.takeFirst() {
             dropped.append(oldest)
         }
         state.gap += dropped.count
@@ -178,37 +178,37 @@ final class LogQueue: Sendable {
     }
 
     private func count(_ dropped: [[UInt8]]) {
-        self.counts.dropped(pieces: dropped.count, bytes: dropped.reduce(0) { $0 + $1.count })
+        self.counts.dropped(chunks: dropped.count, bytes: dropped.reduce(0) { $0 + $1.count })
     }
 }
 
 /// A FIFO queue of log chunks with amortized constant-time removal.
 struct LogChunkQueue {
-    private var pieces: [[UInt8]] = []
+    private var chunks: [[UInt8]] = []
     private var first = 0
     private(set) var byteCount = 0
 
-    mutating func append(_ piece: [UInt8]) {
-        self.pieces.append(piece)
-        self.byteCount += piece.count
+    mutating func append(_ chunk: [UInt8]) {
+        self.chunks.append(chunk)
+        self.byteCount += chunk.count
     }
 
     mutating func takeFirst() -> [UInt8]? {
-        guard self.first < self.pieces.count else { return nil }
-        let piece = self.pieces[self.first]
-        self.pieces[self.first] = []
+        guard self.first < self.chunks.count else { return nil }
+        let chunk = self.chunks[self.first]
+        self.chunks[self.first] = []
         self.first += 1
-        self.byteCount -= piece.count
+        self.byteCount -= chunk.count
         // Compact only once half of the entries are consumed. Usually there is just one.
-        if self.first * 2 >= self.pieces.count {
-            self.pieces.removeFirst(self.first)
+        if self.first * 2 >= self.chunks.count {
+            self.chunks.removeFirst(self.first)
             self.first = 0
         }
-        return piece
+        return chunk
     }
 
     mutating func removeAll() -> [[UInt8]] {
         defer { self = LogChunkQueue() }
-        return Array(self.pieces[self.first...])
+        return Array(self.chunks[self.first...])
     }
 }

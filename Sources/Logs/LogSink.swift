@@ -39,16 +39,16 @@ enum LogWriteResult: Equatable {
     /// Writing failed with this `errno`.
     case failed(CInt)
     /// This chunk cannot be written, but others can.
-    case refused
+    case rejected
 }
 
 /// How to continue a line of which only the beginning was written before a failure.
 enum LineContinuation: Equatable {
     case rest
     /// Write the whole line again.
-    case again
+    case rewrite
     /// Write a line break and then the whole line again.
-    case againBelow
+    case rewriteOnNewLine
 }
 
 /// Why a log cannot be written.

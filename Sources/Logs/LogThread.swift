@@ -16,21 +16,21 @@ final class LogThread: Sendable {
     }
 
     /// An eventfd that wakes the thread.
-    private let bell: CInt
+    private let wakeupFD: CInt
     private let isAsleep = Atomic(false)
-    private let arrivals = Mutex<[PendingWriter]>([])
+    private let pendingWriters = Mutex<[PendingWriter]>([])
 
     private init() {
-        self.bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        precondition(self.bell >= 0, "cannot create log eventfd: \(String(cString: strerror(errno)))")
+        self.wakeupFD = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
+        precondition(self.wakeupFD >= 0, "cannot create log eventfd: \(String(cString: strerror(errno)))")
         let status = DetachedThread.start { self.run() }
         precondition(status == 0, "cannot start log thread: \(String(cString: strerror(status)))")
     }
 
     /// Adds a destination to the thread.
     func add(_ writer: sending LogWriter) {
-        let arrival = PendingWriter(writer: writer)
-        self.arrivals.withLock { $0.append(arrival) }
+        let pending = PendingWriter(writer: writer)
+        self.pendingWriters.withLock { $0.append(pending) }
         self.wake()
     }
 
@@ -38,7 +38,7 @@ final class LogThread: Sendable {
     func wake() {
         guard self.isAsleep.exchange(false, ordering: .sequentiallyConsistent) else { return }
         var one: UInt64 = 1
-        _ = write(self.bell, &one, MemoryLayout<UInt64>.size)
+        _ = write(self.wakeupFD, &one, MemoryLayout<UInt64>.size)
     }
 
     // MARK: On the thread
@@ -48,31 +48,31 @@ final class LogThread: Sendable {
         while true {
             // Set before the queues are checked, so that text which is added after the check wakes the thread.
             self.isAsleep.store(true, ordering: .sequentiallyConsistent)
-            writers += self.arrivals.withLock { arrivals in
-                defer { arrivals = [] }
-                return arrivals
+            writers += self.pendingWriters.withLock { pendingWriters in
+                defer { pendingWriters = [] }
+                return pendingWriters
             }.map(\.writer)
             let now = Self.now
-            var waits = [pollfd(fd: self.bell, events: Int16(POLLIN), revents: 0)]
-            var pauseEnd: UInt64?
+            var waits = [pollfd(fd: self.wakeupFD, events: Int16(POLLIN), revents: 0)]
+            var retryAt: UInt64?
             var hasMore = false
             writers.removeAll { writer in
                 switch writer.advance(now: now) {
-                case .rests: break
-                case .goesOn: hasMore = true
-                case .awaits(let descriptor):
+                case .idle: break
+                case .ready: hasMore = true
+                case .blocked(let descriptor):
                     waits.append(pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0))
-                case .pauses(let end): pauseEnd = min(end, pauseEnd ?? end)
-                case .isOver: return true
+                case .backingOff(let end): retryAt = min(end, retryAt ?? end)
+                case .finished: return true
                 }
                 return false
             }
             guard !hasMore else { continue }
             // Rounded up: otherwise the loop would spin during the last millisecond.
-            let pause = pauseEnd.map { CInt(clamping: ($0 - min($0, now)) / 1_000_000 + 1) } ?? -1
-            _ = poll(&waits, nfds_t(waits.count), pause)
-            var rung: UInt64 = 0
-            if waits[0].revents != 0 { _ = read(self.bell, &rung, MemoryLayout<UInt64>.size) }
+            let timeout = retryAt.map { CInt(clamping: ($0 - min($0, now)) / 1_000_000 + 1) } ?? -1
+            _ = poll(&waits, nfds_t(waits.count), timeout)
+            var wakeups: UInt64 = 0
+            if waits[0].revents != 0 { _ = read(self.wakeupFD, &wakeups, MemoryLayout<UInt64>.size) }
         }
     }
 

@@ -3,34 +3,34 @@ final class LogWriter {
     /// When the writer can continue.
     enum Step {
         /// Wait for new log lines.
-        case rests
+        case idle
         /// Continue after the other writers have run.
-        case goesOn
+        case ready
         /// Wait until this descriptor is writable.
-        case awaits(CInt)
+        case blocked(CInt)
         /// Retry at this time, in nanoseconds.
-        case pauses(UInt64)
+        case backingOff(UInt64)
         /// The writer has closed its destination.
-        case isOver
+        case finished
     }
 
     /// The most bytes written in one step, before the other writers have their turn.
-    private static let turnBytes = 1 << 20
+    private static let bytesPerStep = 1 << 20
     /// Nanoseconds until writing is tried again after a failure.
-    private static let failurePause: UInt64 = 250_000_000
+    private static let failureRetryDelay: UInt64 = 250_000_000
     /// Nanoseconds until writing is tried again for a full destination that does not report when it has room.
-    private static let busyPause: UInt64 = 10_000_000
+    private static let busyRetryDelay: UInt64 = 10_000_000
 
     private let queue: LogQueue
     private let sink: any LogSink
     private let gapNotice: @Sendable (Int) -> [UInt8]
     /// The chunk being written, of which ``written`` bytes are done.
-    private var piece: [UInt8] = []
+    private var chunk: [UInt8] = []
     private var written = 0
     /// Whether a line feed must be written before the rest.
     private var needsLineEnd = false
     private var hasFailed = false
-    private var pauseEnd: UInt64 = 0
+    private var retryAt: UInt64 = 0
 
     /// `gapNotice` builds the line that reports a number of dropped chunks.
     init(queue: LogQueue, sink: any LogSink, gapNotice: @escaping @Sendable (Int) -> [UInt8]) {
@@ -42,8 +42,8 @@ final class LogWriter {
     /// Writes as much as is possible now; `now` is the time in nanoseconds.
     func advance(now: UInt64) -> Step {
         if self.queue.takeReopen() { self.reopen() }
-        if self.queue.isGivenUp { return self.end() }
-        guard now >= self.pauseEnd else { return .pauses(self.pauseEnd) }
+        if self.queue.isAborted { return self.end() }
+        guard now >= self.retryAt else { return .backingOff(self.retryAt) }
         if !self.queue.isOpen || self.hasFailed {
             do throws(LogFailure) {
                 try self.sink.open()
@@ -53,44 +53,44 @@ final class LogWriter {
             if !self.queue.isOpen { self.queue.opened() }
             if self.hasFailed { self.resume() }
         }
-        var budget = Self.turnBytes
+        var budget = Self.bytesPerStep
         while budget > 0 {
-            if self.written == self.piece.count {
+            if self.written == self.chunk.count {
                 switch self.queue.next() {
-                case .write(let piece): self.begin(piece)
-                case .tellGap(let count): self.begin(self.gapNotice(count))
+                case .write(let chunk): self.begin(chunk)
+                case .reportGap(let count): self.begin(self.gapNotice(count))
                 case .close: return self.end()
-                case .rest: return .rests
+                case .idle: return .idle
                 }
             }
             switch self.writeSome() {
             case .wrote(let count):
                 budget -= max(1, count)
-            case .full(let descriptor): return .awaits(descriptor)
+            case .full(let descriptor): return .blocked(descriptor)
             case .busy:
-                self.pauseEnd = now + Self.busyPause
-                return .pauses(self.pauseEnd)
-            case .refused:
-                self.queue.droppedPiece(unwritten: self.unwritten)
+                self.retryAt = now + Self.busyRetryDelay
+                return .backingOff(self.retryAt)
+            case .rejected:
+                self.queue.droppedChunk(unwritten: self.unwritten)
                 self.begin([])
             case .failed(let code):
                 return self.fail(LogFailure(subject: self.sink.failureSubject, errno: code).description, now: now)
             }
         }
-        return .goesOn
+        return .ready
     }
 
-    private var unwritten: Int { self.piece.count - self.written }
+    private var unwritten: Int { self.chunk.count - self.written }
 
-    private func begin(_ piece: [UInt8]) {
-        self.piece = piece
+    private func begin(_ chunk: [UInt8]) {
+        self.chunk = chunk
         self.written = 0
     }
 
     private func end() -> Step {
         self.begin([])
         self.sink.close()
-        return .isOver
+        return .finished
     }
 
     private func writeSome() -> LogWriteResult {
@@ -99,7 +99,7 @@ final class LogWriter {
             guard case .wrote(1) = result else { return result }
             self.needsLineEnd = false
         }
-        let result = self.piece.withUnsafeBytes { bytes in
+        let result = self.chunk.withUnsafeBytes { bytes in
             self.sink.write(UnsafeRawBufferPointer(rebasing: bytes[self.written...]))
         }
         if case .wrote(let count) = result {
@@ -111,46 +111,46 @@ final class LogWriter {
 
     // MARK: Failures
 
-    private func fail(_ trouble: String, now: UInt64) -> Step {
+    private func fail(_ errorMessage: String, now: UInt64) -> Step {
         self.hasFailed = true
-        self.pauseEnd = now + Self.failurePause
-        self.queue.failed(trouble, unwritten: self.unwritten)
+        self.retryAt = now + Self.failureRetryDelay
+        self.queue.failed(errorMessage, unwritten: self.unwritten)
         // An output that is being closed gives up at once, since it would not be tried again.
         guard !self.queue.isEnding else {
             self.queue.end(dropsRest: true)
             return self.end()
         }
-        return .pauses(self.pauseEnd)
+        return .backingOff(self.retryAt)
     }
 
     /// Decides how to continue a partly written chunk after a failure.
     private func resume() {
         self.hasFailed = false
-        let lineStart = self.piece[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+        let lineStart = self.chunk[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
         guard lineStart < self.written else { return }
         switch self.sink.continuation() {
         case .rest: return
-        case .again: break
-        case .againBelow: self.needsLineEnd = true
+        case .rewrite: break
+        case .rewriteOnNewLine: self.needsLineEnd = true
         }
         self.written = lineStart
     }
 
     private func reopen() {
         guard self.queue.isOpen else {
-            self.pauseEnd = 0
+            self.retryAt = 0
             return
         }
         do throws(LogFailure) {
             try self.sink.reopen()
             // Rewrite a partly written line in full to the new file.
-            self.written = self.piece[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+            self.written = self.chunk[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
             self.needsLineEnd = false
             self.hasFailed = false
-            self.pauseEnd = 0
+            self.retryAt = 0
             self.queue.opened()
         } catch {
-            self.queue.keptFormerFile("\(error); still writing to the previous file")
+            self.queue.reopenFailed("\(error); still writing to the previous file")
         }
     }
 }

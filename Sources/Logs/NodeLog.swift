@@ -15,7 +15,7 @@ package final class NodeLog: Sendable {
 
     package let recent = RecentLogMessages()
     private let counts = LogLossCounters()
-    private let form: NodeLogMessage.Format
+    private let format: NodeLogMessage.Format
     private let standardError: LogOutput
     private let messages: LogOutput
     private let threshold = Mutex(Logger.Level.info)
@@ -32,26 +32,26 @@ package final class NodeLog: Sendable {
     }
 
     private convenience init() {
-        let form: NodeLogMessage.Format =
+        let format: NodeLogMessage.Format =
             Self.isStandardErrorTheJournal ? .journal : isatty(STDERR_FILENO) == 1 ? .terminal : .file
-        self.init(form, standardError: .descriptor(STDERR_FILENO), journal: JournalSink.standardPath)
+        self.init(format, standardError: .descriptor(STDERR_FILENO), journal: JournalSink.standardPath)
     }
 
     /// Creates a log with the given line format.
     ///
     /// `journal` is the path of the journal's socket.
-    init(_ form: NodeLogMessage.Format, standardError: LogOutput.Destination, journal: String) {
-        self.form = form
+    init(_ format: NodeLogMessage.Format, standardError: LogOutput.Destination, journal: String) {
+        self.format = format
         let counts = self.counts
-        func output(_ place: LogOutput.Destination, _ form: NodeLogMessage.Format) -> LogOutput {
-            LogOutput(place, bytesMax: Self.bytesMax, counts: counts) { Self.gapNotice($0, as: form) }
+        func output(_ destination: LogOutput.Destination, _ format: NodeLogMessage.Format) -> LogOutput {
+            LogOutput(destination, bytesMax: Self.bytesMax, counts: counts) { Self.gapNotice($0, as: format) }
         }
-        self.standardError = output(standardError, form == .journal ? .file : form)
-        self.messages = form == .journal ? output(.journal(journal), form) : self.standardError
+        self.standardError = output(standardError, format == .journal ? .file : format)
+        self.messages = format == .journal ? output(.journal(journal), format) : self.standardError
         self.lineMax = standardError.lineMax(nil)
     }
 
-    private static func gapNotice(_ count: Int, as form: NodeLogMessage.Format) -> [UInt8] {
+    private static func gapNotice(_ count: Int, as format: NodeLogMessage.Format) -> [UInt8] {
         let message = NodeLogMessage(
             level: .warning,
             label: "apus",
@@ -59,7 +59,7 @@ package final class NodeLog: Sendable {
             text: "log lines dropped: the destination was too slow",
             metadata: ["lines": "\(count)"]
         )
-        return message.bytes(as: form)
+        return message.bytes(as: format)
     }
 
     /// The least severe level that is written; it applies to all loggers at once.
@@ -73,38 +73,38 @@ package final class NodeLog: Sendable {
     /// - Parameters:
     ///   - server: The server, or nil to stop.
     ///   - messageMax: The maximum message size, or nil for the usual server default.
-    package func use(_ server: SyslogServer?, messageMax: Int? = nil) {
+    package func setSyslogServer(_ server: SyslogServer?, messageMax: Int? = nil) {
         let former = self.syslog.withLock { $0 }
         let new = server.map { server in
-            let place = LogOutput.Destination.syslog(server, hasSeverities: true)
+            let destination = LogOutput.Destination.syslog(server, hasSeverities: true)
             let kept = former?.server == server ? former?.output : nil
             let output =
                 kept
-                ?? LogOutput(place, bytesMax: Self.bytesMax, counts: self.counts) { Self.gapNotice($0, as: .syslog) }
-            return Syslog(server: server, output: output, lineMax: place.lineMax(messageMax))
+                ?? LogOutput(destination, bytesMax: Self.bytesMax, counts: self.counts) { Self.gapNotice($0, as: .syslog) }
+            return Syslog(server: server, output: output, lineMax: destination.lineMax(messageMax))
         }
         // Messages queued for the former server are still sent.
         self.syslog.withLock { $0 = new }
     }
 
     /// Why messages cannot be written now; nil when they can.
-    var trouble: String? { self.messages.trouble }
+    var errorMessage: String? { self.messages.errorMessage }
 
     /// Lines that were dropped so far.
-    package var droppedLines: UInt64 { self.counts.now.pieces }
+    package var droppedLines: UInt64 { self.counts.current.chunks }
 
     package func handler(label: String) -> any LogHandler { Handler(nodeLog: self, label: label) }
 
     /// Writes a line to standard error unchanged, such as the reason why the program fails.
     package func print(_ line: String) {
-        self.standardError.write(Array((TextSanitizer.of(line) + "\n").utf8))
+        self.standardError.write(Array((TextSanitizer.sanitize(line) + "\n").utf8))
     }
 
     /// Waits until everything is written, or there has been no progress for a while.
-    package func written() async {
-        await self.messages.written()
-        await self.syslog.withLock { $0?.output }?.written()
-        await self.standardError.written()
+    package func flush() async {
+        await self.messages.flush()
+        await self.syslog.withLock { $0?.output }?.flush()
+        await self.standardError.flush()
     }
 
     /// Whether standard error is connected to the journal, so that messages with fields can be sent there instead.
@@ -157,8 +157,8 @@ extension NodeLog {
                 text: event.message.description,
                 metadata: metadata
             )
-            self.nodeLog.recent.keep(message)
-            self.nodeLog.messages.write(message.bytes(as: self.nodeLog.form, lineMax: self.nodeLog.lineMax))
+            self.nodeLog.recent.record(message)
+            self.nodeLog.messages.write(message.bytes(as: self.nodeLog.format, lineMax: self.nodeLog.lineMax))
             guard let syslog = self.nodeLog.syslog.withLock({ $0 }) else { return }
             syslog.output.write(message.bytes(as: .syslog, lineMax: syslog.lineMax))
         }

@@ -25,12 +25,12 @@ package final class RecentLogMessages: Sendable {
     package var all: [Message] { self.messages.withLock { $0 } }
 
     /// Keeps a message, if it is severe enough.
-    func keep(_ message: NodeLogMessage) {
+    func record(_ message: NodeLogMessage) {
         guard message.level >= Self.level else { return }
         // These messages are shown without an admin token, which client addresses require.
         var message = message
         message.metadata["client"] = nil
-        let text = TextSanitizer.of(message.briefLine, bytesMax: Self.sizeMax)
+        let text = TextSanitizer.sanitize(message.briefLine, maxBytes: Self.sizeMax)
         let kept = Message(time: Int64(Glibc.time(nil)), level: message.level, text: text)
         self.messages.withLock { messages in
             if messages.count >= Self.countMax { messages.removeFirst() }

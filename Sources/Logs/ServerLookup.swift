@@ -6,7 +6,7 @@ import Synchronization
 final class SyslogHostResolver: Sendable {
     /// The state of the look-up.
     enum Result: Sendable {
-        case underWay
+        case inProgress
         /// The addresses in order of preference.
         case found([SocketAddressBytes])
         case failed(String)
@@ -15,7 +15,7 @@ final class SyslogHostResolver: Sendable {
     private let host: String
     private let port: Int
     private let state: Mutex<Result?>
-    private let isRenewing = Atomic(false)
+    private let isRefreshing = Atomic(false)
 
     init(_ host: String, port: Int, known: [SocketAddressBytes]? = nil) {
         self.state = Mutex(known.map { .found($0) })
@@ -28,8 +28,8 @@ final class SyslogHostResolver: Sendable {
         let (result, begins) = self.state.withLock { state -> (Result, Bool) in
             switch state {
             case nil:
-                state = .underWay
-                return (.underWay, true)
+                state = .inProgress
+                return (.inProgress, true)
             case .failed(let reason)?:
                 state = nil
                 return (.failed(reason), false)
@@ -41,31 +41,31 @@ final class SyslogHostResolver: Sendable {
     }
 
     /// Makes the next call of ``result`` look up the host again.
-    func forget() {
+    func invalidate() {
         self.state.withLock { if case .found? = $0 { $0 = nil } }
     }
 
     /// Resolves the host again after all addresses failed.
     ///
     /// The current addresses stay in use until then.
-    func renew() {
-        guard !self.isRenewing.exchange(true, ordering: .relaxed) else { return }
+    func refresh() {
+        guard !self.isRefreshing.exchange(true, ordering: .relaxed) else { return }
         let status = DetachedThread.start {
-            if case .found(let addresses) = self.find() { self.state.withLock { $0 = .found(addresses) } }
-            self.isRenewing.store(false, ordering: .relaxed)
+            if case .found(let addresses) = self.resolve() { self.state.withLock { $0 = .found(addresses) } }
+            self.isRefreshing.store(false, ordering: .relaxed)
         }
-        if status != 0 { self.isRenewing.store(false, ordering: .relaxed) }
+        if status != 0 { self.isRefreshing.store(false, ordering: .relaxed) }
     }
 
     private func begin() {
         let status = DetachedThread.start {
-            let result = self.find()
+            let result = self.resolve()
             self.state.withLock { $0 = result }
         }
         if status != 0 { self.state.withLock { $0 = .failed(String(cString: strerror(status))) } }
     }
 
-    private func find() -> Result {
+    private func resolve() -> Result {
         do throws(HostLookup.Failure) {
             return .found(try HostLookup.addresses(of: self.host, port: self.port, kind: SOCK_DGRAM))
         } catch {

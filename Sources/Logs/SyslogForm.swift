@@ -3,7 +3,7 @@ import Glibc
 /// Converts log lines to syslog messages.
 struct SyslogFormatter {
     /// The severity of lines that have none: informational.
-    private static let usualSeverity = 6
+    private static let defaultSeverity = 6
 
     /// The format of messages on the wire.
     private enum Framing {
@@ -12,7 +12,7 @@ struct SyslogFormatter {
         /// RFC 5424, one message in each datagram.
         case datagram
         /// RFC 5424 with each message's length before it (RFC 6587 section 3.4.1).
-        case counted
+        case octetCounted
     }
 
     private let framing: Framing
@@ -28,7 +28,7 @@ struct SyslogFormatter {
             switch server.address {
             case .unix: .local
             case .udp: .datagram
-            case .tcp: .counted
+            case .tcp: .octetCounted
             }
         self.server = server
         self.hasSeverities = hasSeverities
@@ -42,7 +42,7 @@ struct SyslogFormatter {
     mutating func message(for line: some Collection<UInt8>) -> [UInt8] {
         let (severity, text) = self.split(line)
         let message = Array(self.header(severity: severity).utf8) + text
-        guard case .counted = self.framing else { return message }
+        guard case .octetCounted = self.framing else { return message }
         return Array("\(message.count) ".utf8) + message
     }
 
@@ -52,7 +52,7 @@ struct SyslogFormatter {
         let priority = "<\(self.server.facility * 8 + severity)>"
         return switch self.framing {
         case .local: "\(priority)\(self.now(as: "%b %e %T")) \(tag)[\(process)]: "
-        case .datagram, .counted:
+        case .datagram, .octetCounted:
             "\(priority)1 \(self.now(as: "%Y-%m-%dT%TZ")) \(self.host) \(tag) \(process) - - "
         }
     }
@@ -68,7 +68,7 @@ struct SyslogFormatter {
         guard self.hasSeverities, start.count == 3, start[0] == UInt8(ascii: "<"), start[2] == UInt8(ascii: ">"),
             (UInt8(ascii: "0")...UInt8(ascii: "7")).contains(start[1])
         else {
-            return (Self.usualSeverity, line[...])
+            return (Self.defaultSeverity, line[...])
         }
         return (Int(start[1] - UInt8(ascii: "0")), line.dropFirst(3))
     }

@@ -6,18 +6,18 @@ import Glibc
 /// Multiple addresses are tried in order, starting with the last one that worked (RFC 6724 section 2).
 final class SyslogSink: LogSink {
     private let server: SyslogServer
-    private var form: SyslogFormatter
+    private var formatter: SyslogFormatter
     private let lookup: SyslogHostResolver?
     private var socket: CInt = -1
     private var addresses: [SocketAddressBytes] = []
     /// The address in use, or to be tried next.
-    private var place = 0
+    private var addressIndex = 0
     /// The number of addresses tried since the last success.
     private var tried = 0
     private var isConnecting = false
     /// The unsent rest of a message over TCP, and the length of its line.
     private var rest: (message: ArraySlice<UInt8>, line: Int)?
-    private var unsure = UnconfirmedDatagrams()
+    private var unconfirmed = UnconfirmedDatagrams()
 
     /// Creates a sink.
     ///
@@ -27,7 +27,7 @@ final class SyslogSink: LogSink {
     ///   - addresses: The server's addresses, if they need no lookup.
     init(_ server: SyslogServer, hasSeverities: Bool, at addresses: [SocketAddressBytes]? = nil) {
         self.server = server
-        self.form = SyslogFormatter(server, hasSeverities: hasSeverities)
+        self.formatter = SyslogFormatter(server, hasSeverities: hasSeverities)
         self.lookup =
             switch server.address {
             case .unix: nil
@@ -49,7 +49,7 @@ final class SyslogSink: LogSink {
     func open() throws(LogFailure) {
         guard self.socket < 0 else { return }
         let addresses = try self.findServer()
-        if addresses != self.addresses { (self.addresses, self.place) = (addresses, 0) }
+        if addresses != self.addresses { (self.addresses, self.addressIndex) = (addresses, 0) }
         self.tried = 0
         let code = self.openNext()
         if code != 0 { throw LogFailure(subject: "cannot reach the syslog server", errno: code) }
@@ -65,7 +65,7 @@ final class SyslogSink: LogSink {
         switch self.lookup?.result {
         case .found(let addresses): return addresses
         case .failed(let reason): throw LogFailure(subject: "cannot find the syslog server: \(reason)", errno: 0)
-        case .underWay, nil: throw LogFailure(subject: "the syslog server's name is being looked up", errno: EAGAIN)
+        case .inProgress, nil: throw LogFailure(subject: "the syslog server's name is being looked up", errno: EAGAIN)
         }
     }
 
@@ -75,11 +75,11 @@ final class SyslogSink: LogSink {
     private func openNext() -> CInt {
         var code = EHOSTUNREACH
         while self.tried < self.addresses.count {
-            code = self.open(self.addresses[self.place])
+            code = self.open(self.addresses[self.addressIndex])
             if code == 0 { return 0 }
-            self.passOver()
+            self.skipAddress()
         }
-        self.lookup?.renew()
+        self.lookup?.refresh()
         return code
     }
 
@@ -100,18 +100,18 @@ final class SyslogSink: LogSink {
         }
         self.socket = socket
         self.isConnecting = self.isStream
-        self.unsure.begin()
+        self.unconfirmed.begin()
         return 0
     }
 
-    private func passOver() {
+    private func skipAddress() {
         self.close()
         self.tried += 1
-        self.place = (self.place + 1) % max(1, self.addresses.count)
+        self.addressIndex = (self.addressIndex + 1) % max(1, self.addresses.count)
     }
 
     /// Looks up the server again when logs are rotated, since it may have moved.
-    func reopen() { self.lookup?.forget() }
+    func reopen() { self.lookup?.invalidate() }
 
     func close() {
         if self.socket >= 0 { Glibc.close(self.socket) }
@@ -128,27 +128,27 @@ final class SyslogSink: LogSink {
         guard end > 0 else { return .wrote(length) }
         while true {
             let line = bytes[..<end]
-            let result = self.isStream ? self.sendOn(line, length: length) : self.sendDatagram(line, length: length)
+            let result = self.isStream ? self.sendOverTCP(line, length: length) : self.sendDatagram(line, length: length)
             guard case .failed(let code) = result else { return result }
-            self.passOver()
+            self.skipAddress()
             guard self.openNext() == 0 else { return .failed(code) }
         }
     }
 
     private func sendDatagram(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
-        while let message = self.unsure.next() {
+        while let message = self.unconfirmed.next() {
             let code = self.send(message)
             if code == EAGAIN || code == ENOBUFS { return .busy }
             guard code == 0 || code == EMSGSIZE else { return .failed(code) }
-            self.unsure.sent()
+            self.unconfirmed.sent()
         }
-        let message = self.form.message(for: line)
+        let message = self.formatter.message(for: line)
         switch self.send(message) {
         case 0:
-            self.unsure.keep(message)
+            self.unconfirmed.record(message)
             return .wrote(length)
         case EAGAIN, ENOBUFS: return .busy
-        case EMSGSIZE: return .refused
+        case EMSGSIZE: return .rejected
         case let code: return .failed(code)
         }
     }
@@ -160,7 +160,7 @@ final class SyslogSink: LogSink {
         }
     }
 
-    private func sendOn(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
+    private func sendOverTCP(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
         if self.isConnecting {
             var wanted = pollfd(fd: self.socket, events: Int16(POLLOUT), revents: 0)
             guard poll(&wanted, 1, 0) == 1 else { return .full(self.socket) }
@@ -173,7 +173,7 @@ final class SyslogSink: LogSink {
         // Checks whether the server has closed the connection; otherwise the next message would be lost.
         var byte: UInt8 = 0
         if recv(self.socket, &byte, 1, CInt(MSG_DONTWAIT)) == 0 { return .failed(ECONNRESET) }
-        let (message, lineLength) = self.rest ?? (self.form.message(for: line)[...], length)
+        let (message, lineLength) = self.rest ?? (self.formatter.message(for: line)[...], length)
         let count = message.withUnsafeBytes { Glibc.send(self.socket, $0.baseAddress, $0.count, CInt(MSG_NOSIGNAL)) }
         guard count >= 0 else {
             switch errno {
@@ -192,5 +192,5 @@ final class SyslogSink: LogSink {
     }
 
     /// A line counts as written only when its whole message was sent, so after a failure it is sent again.
-    func continuation() -> LineContinuation { .again }
+    func continuation() -> LineContinuation { .rewrite }
 }

@@ -1,7 +1,7 @@
 /// Keeps recently sent syslog datagrams, to resend them to the next address if the port turns out to be unreachable.
 struct UnconfirmedDatagrams {
     /// How long the ICMP error for a first datagram may take.
-    private static let patience = Duration.seconds(1)
+    private static let confirmationDelay = Duration.seconds(1)
     /// The most messages that are kept.
     private static let countMax = 256
 
@@ -19,9 +19,9 @@ struct UnconfirmedDatagrams {
     mutating func sent() { self.sentCount += 1 }
 
     /// Notes a message that was just sent for the first time.
-    mutating func keep(_ message: [UInt8]) {
+    mutating func record(_ message: [UInt8]) {
         // Without an error for this long, the earlier messages are assumed delivered.
-        if .now - self.since > Self.patience || self.messages.count >= Self.countMax { self.messages = [] }
+        if .now - self.since > Self.confirmationDelay || self.messages.count >= Self.countMax { self.messages = [] }
         self.messages.append(message)
         self.sentCount = self.messages.count
     }

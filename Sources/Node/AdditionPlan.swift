@@ -4,11 +4,11 @@ import Gossip
 /// The override change needed to add or remove a backend, given the pool's current state.
 enum BackendListPlan: Equatable {
     /// Set the presence override to this value, or clear it if nil.
-    case decide(UInt32?)
+    case setOverride(UInt32?)
     /// The pool is already in the requested state.
-    case nothing
+    case noChange
     /// The backend does not exist.
-    case missing(String)
+    case notFound(String)
     /// The command conflicts with the pool's state.
     case conflict(String)
 
@@ -22,11 +22,11 @@ enum BackendListPlan: Equatable {
     ///   - address: The backend's address.
     ///   - isConfigured: Whether the backend is in the pool without any override.
     ///   - current: The value of the backend's current presence override.
-    init(_ command: BackendListCommand, address: String, isOwn: Bool, present: UInt32?) {
-        let isAdded = present != nil && present != BackendOverride.removed
+    init(_ command: BackendListCommand, address: String, isConfigured: Bool, current: UInt32?) {
+        let isAdded = current != nil && current != BackendOverride.removed
         switch command.change {
-        case .add(let weight) where isAdded || !isOwn:
-            self = .decide(UInt32(clamping: weight ?? 1))
+        case .add(let weight) where isAdded || !isConfigured:
+            self = .setOverride(UInt32(clamping: weight ?? 1))
         case .add(let weight) where weight != nil || command.expires != nil:
             self = .conflict(
                 """
@@ -34,13 +34,13 @@ enum BackendListPlan: Equatable {
                 weight
                 """
             )
-        case .add: self = present == nil ? .nothing : .decide(nil)
-        case .remove where isOwn: self = .decide(BackendOverride.removed)
+        case .add: self = current == nil ? .noChange : .setOverride(nil)
+        case .remove where isConfigured: self = .setOverride(BackendOverride.removed)
         case .remove where isAdded && command.expires != nil:
             self = .conflict("\(address) was added at runtime, so removal is permanent; use apus drain --expires")
-        case .remove where isAdded: self = .decide(nil)
-        case .remove where present == BackendOverride.removed: self = .nothing
-        case .remove: self = .missing("pool \(command.pool) has no backend \(address); apus pools lists them")
+        case .remove where isAdded: self = .setOverride(nil)
+        case .remove where current == BackendOverride.removed: self = .noChange
+        case .remove: self = .notFound("pool \(command.pool) has no backend \(address); apus pools lists them")
         }
     }
 }

@@ -7,14 +7,14 @@ extension Configuration {
     ///
     /// The node could not bind those addresses itself, because they are in use.
     func using(_ inherited: [InheritedSocket]) -> Self {
-        var places: [String: [Endpoint]] = [:]
+        var endpoints: [String: [Endpoint]] = [:]
         for socket in inherited where socket.kind == .stream {
             guard let address = ListeningSocket.boundAddress(of: socket.descriptor) else { continue }
-            places[socket.name, default: []].append(Endpoint(address))
+            endpoints[socket.name, default: []].append(Endpoint(address))
         }
         let named = self.listeners.map(\.socket) + [self.health?.socket]
-        for name in named.compactMap({ $0 }) { places[name] = nil }
-        let host = HostInfo(sockets: places)
+        for name in named.compactMap({ $0 }) { endpoints[name] = nil }
+        let host = HostInfo(sockets: endpoints)
         var configuration = self
         for index in self.listeners.indices
         where self.listeners[index].socket == nil && self.listeners[index].sessions == nil {

@@ -22,12 +22,12 @@ struct ContainerService: Service {
     private func follow(_ docker: DockerSource) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
-                for await state in self.source(docker) { await self.reload.use(state, of: docker) }
+                for await state in self.source(docker) { await self.reload.update(state, of: docker) }
             }
             group.addTask {
                 while self.reload.docker == docker {
                     guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
-                    await self.reload.useAgain()
+                    await self.reload.retryPendingUpdate()
                 }
             }
             await group.next()

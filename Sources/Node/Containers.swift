@@ -10,7 +10,7 @@ package typealias ContainerSource = @Sendable (DockerSource) -> AsyncStream<Sour
 
 extension Node {
     /// How long startup waits for the container engine before continuing with the file's configuration.
-    private static let enginePatience = Duration.seconds(3)
+    private static let engineStartupTimeout = Duration.seconds(3)
 
     /// The containers that an engine lists.
     @Sendable package static func containers(of docker: DockerSource) -> AsyncStream<SourceState> {
@@ -20,7 +20,7 @@ extension Node {
             checkFile: { self.validateFile($0, isStrict: false) }
         )
         let client = ConfigurationSourceClient(trusting: nil)
-        return ContainerWatch(asking: { await client.ask(docker.engine, $0, $1, $2) }, reader: reader).states
+        return ContainerWatch(using: { await client.queryEngine(docker.engine, $0, $1, $2) }, reader: reader).states
     }
 
     @Sendable package static func noContainers(of docker: DockerSource) -> AsyncStream<SourceState> {
@@ -30,7 +30,7 @@ extension Node {
     /// Fetches the containers' configuration at startup, so their requests do not briefly get 404.
     ///
     /// - Returns: Nil if no engine is configured or it does not respond in time.
-    package static func firstContainers(for configuration: Configuration, of source: @escaping ContainerSource) async
+    package static func initialContainers(for configuration: Configuration, of source: @escaping ContainerSource) async
         -> SourceState?
     {
         guard let docker = configuration.docker else { return nil }
@@ -40,7 +40,7 @@ extension Node {
                 return nil
             }
             group.addTask {
-                try? await Task.sleep(for: Self.enginePatience)
+                try? await Task.sleep(for: Self.engineStartupTimeout)
                 return nil
             }
             defer { group.cancelAll() }
@@ -51,13 +51,13 @@ extension Node {
 
 extension Node {
     /// Returns the current errors of the configured containers and Ingresses, one line each.
-    package static func sourceFaults(for configuration: Configuration) async -> [String] {
-        let containers = await self.firstContainers(for: configuration, of: self.containers)
+    package static func sourceErrors(for configuration: Configuration) async -> [String] {
+        let containers = await self.initialContainers(for: configuration, of: self.containers)
         var joined = MergedConfiguration(configuration, containers)
-        if let ingresses = await self.ingressController(for: configuration)?.look(for: configuration) {
+        if let ingresses = await self.ingressController(for: configuration)?.fetchOnce(for: configuration) {
             joined = joined.with(ingresses: ingresses)
         }
-        return joined.faults.map(\.description)
+        return joined.sourceErrors.map(\.description)
     }
 }
 
@@ -65,18 +65,18 @@ extension ConfigurationSourceClient {
     /// The maximum response size from the engine, enough for a few thousand containers.
     private static let engineSizeMax = 16 << 20
 
-    fileprivate func ask(
+    fileprivate func queryEngine(
         _ engine: Endpoint,
         _ path: String,
         _ timeout: Duration,
-        _ piece: (@Sendable ([UInt8]) -> Void)?
+        _ onChunk: (@Sendable ([UInt8]) -> Void)?
     ) async -> ListFetchResult {
         let address = HTTPURL(path, at: engine)
         do throws(HTTPClient.Failure) {
-            let answer = try await self.send(
-                .init(address, timeout: timeout, sizeMax: Self.engineSizeMax, piece: piece)
+            let response = try await self.send(
+                .init(address, timeout: timeout, sizeMax: Self.engineSizeMax, onChunk: onChunk)
             )
-            return .answer(status: answer.status, fields: answer.fields, body: answer.body)
+            return .response(status: response.status, headers: response.headers, body: response.body)
         } catch {
             return .failed(reason: error.text)
         }

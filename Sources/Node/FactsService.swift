@@ -10,7 +10,7 @@ struct ReadinessPublisher: Service {
 
     let cluster: ClusterService
     let readiness: Readiness
-    let facts: MemberMetadata
+    let info: MemberMetadata
 
     func run() async throws {
         // This service stops after the data plane, so the cluster learns that the node is draining.
@@ -18,14 +18,14 @@ struct ReadinessPublisher: Service {
     }
 
     private func watch() async {
-        var told = self.facts
+        var published = self.info
         while (try? await Task.sleep(for: Self.interval)) != nil {
-            var facts = self.facts
-            facts.isReady = self.readiness.report.ready
-            facts.isDraining = self.readiness.isDraining
-            guard facts != told else { continue }
-            told = facts
-            self.cluster.setFacts(facts)
+            var info = self.info
+            info.isReady = self.readiness.report.ready
+            info.isDraining = self.readiness.isDraining
+            guard info != published else { continue }
+            published = info
+            self.cluster.setMetadata(info)
         }
     }
 }

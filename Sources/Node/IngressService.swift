@@ -17,18 +17,18 @@ struct IngressService: Service {
         self.controller = controller
         var node = IngressController.NodeCallbacks(
             name: part.name,
-            file: { reload.file },
+            fileConfiguration: { reload.file },
             supply: { discovery.supply($0) },
-            apply: { await reload.use(ingresses: $0) },
-            faults: { reload.allFaults }
+            apply: { await reload.update(ingresses: $0) },
+            diagnostics: { reload.allSourceErrors }
         )
         if let cluster, part.configuration.sharesSecrets {
-            node.ask = { question, member in
-                var answers: [String: [UInt8]] = [:]
-                for reply in await cluster.inquire(question, of: member.map { [$0] }) {
-                    if case .answered(let bytes) = reply.outcome { answers[reply.member] = bytes }
+            node.queryMembers = { question, member in
+                var responses: [String: [UInt8]] = [:]
+                for reply in await cluster.queryPeers(question, of: member.map { [$0] }) {
+                    if case .responded(let bytes) = reply.outcome { responses[reply.member] = bytes }
                 }
-                return answers
+                return responses
             }
         }
         self.node = node
@@ -47,27 +47,27 @@ extension Node {
             regex: { self.validateRegularExpression($0) },
             isUsable: { self.validateFile(.suppliedCertificate($0), isStrict: false).allSatisfy(\.isWarning) }
         )
-        return configuration.kubernetes.map { IngressController($0, server: self.apiServer(of: $0), checks: checks) }
+        return configuration.kubernetes.map { IngressController($0, server: self.kubernetesClient(of: $0), checks: checks) }
     }
 
-    package static func apiServer(of source: KubernetesSource) -> KubernetesClient {
-        let client = ConfigurationSourceClient(trusting: source.authorities)
-        return KubernetesClient(source, variable: { getenv($0).map { String(cString: $0) } }) { asked throws(APIFailure) in
-            guard let address = HTTPURL(asked.url) else { throw APIFailure("has an invalid URL") }
+    package static func kubernetesClient(of source: KubernetesSource) -> KubernetesClient {
+        let client = ConfigurationSourceClient(trusting: source.caFile)
+        return KubernetesClient(source, variable: { getenv($0).map { String(cString: $0) } }) { apiRequest throws(APIFailure) in
+            guard let address = HTTPURL(apiRequest.url) else { throw APIFailure("has an invalid URL") }
             let request = HTTPClient.Request(
-                method: asked.method,
+                method: apiRequest.method,
                 address,
-                fields: asked.fields,
-                body: asked.body,
-                timeout: asked.timeout,
+                headers: apiRequest.headers,
+                body: apiRequest.body,
+                timeout: apiRequest.timeout,
                 sizeMax: self.objectListMax,
                 // Writing a status or an event twice is harmless.
-                mayRepeat: true,
-                piece: asked.piece
+                isRetryable: true,
+                onChunk: apiRequest.onChunk
             )
             do throws(HTTPClient.Failure) {
-                let answer = try await client.send(request)
-                return (answer.status, answer.body)
+                let response = try await client.send(request)
+                return (response.status, response.body)
             } catch {
                 throw APIFailure("does not respond: \(error.text)")
             }

@@ -4,9 +4,9 @@ import ApusConfiguration
 struct MergedConfiguration: Sendable {
     /// The configuration from the file alone.
     private(set) var file: Configuration
-    private(set) var whole: Configuration
+    private(set) var effective: Configuration
     /// The errors in dynamic sources.
-    private(set) var faults: [FragmentError] = []
+    private(set) var sourceErrors: [FragmentError] = []
     /// The configuration from containers, or nil until the engine has responded.
     private var containers: SourceState?
     /// The engine that `containers` came from.
@@ -17,9 +17,9 @@ struct MergedConfiguration: Sendable {
 
     /// Merges a file with the containers of the engine that it configures.
     init(_ file: Configuration, _ containers: SourceState?) {
-        (self.file, self.whole, self.containers, self.source) = (file, file, containers, file.docker)
+        (self.file, self.effective, self.containers, self.source) = (file, file, containers, file.docker)
         self.merger = FragmentMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
-        self.join()
+        self.merge()
     }
 
     /// Returns a copy with a new file.
@@ -28,7 +28,7 @@ struct MergedConfiguration: Sendable {
     func with(_ file: Configuration) -> Self {
         var next = self
         next.file = file
-        next.join()
+        next.merge()
         return next
     }
 
@@ -36,42 +36,42 @@ struct MergedConfiguration: Sendable {
     func with(_ containers: SourceState, of source: DockerSource) -> Self {
         var next = self
         (next.containers, next.source) = (containers, source)
-        next.join()
+        next.merge()
         return next
     }
 
     func with(ingresses: SourceState) -> Self {
         var next = self
         next.ingresses = ingresses
-        next.join()
+        next.merge()
         return next
     }
 
-    private mutating func join() {
+    private mutating func merge() {
         let containers = self.file.docker == self.source ? self.containers : nil
-        (self.whole, self.faults) = self.merger.join(
-            containers?.parts ?? FragmentTable(),
-            self.ingresses?.parts ?? FragmentTable(),
+        (self.effective, self.sourceErrors) = self.merger.merge(
+            containers?.fragments ?? FragmentTable(),
+            self.ingresses?.fragments ?? FragmentTable(),
             to: self.file,
             checkRegex: Node.validateRegularExpression,
             checkFile: { Node.validateFile($0, isStrict: false) }
         )
         let own = [(FragmentSource.docker, containers), (.kubernetes, self.ingresses)]
         // Only the first errors are shown, so start with unavailable sources, which explain many others.
-        let troubles = own.compactMap { source, state in
-            state?.trouble.map { FragmentError(origin: source.rawValue, path: "", message: $0, isWarning: true) }
+        let sourceWarnings = own.compactMap { source, state in
+            state?.watchError.map { FragmentError(origin: source.rawValue, path: "", message: $0, isWarning: true) }
         }
-        self.faults = troubles + self.faults + own.flatMap { $0.1?.faults ?? [] }
+        self.sourceErrors = sourceWarnings + self.sourceErrors + own.flatMap { $0.1?.diagnostics ?? [] }
     }
 
     /// Whether the configurations differ at most in their backend lists, which can change without a reload.
-    func hasOnlyOtherBackends(than other: Self) -> Bool {
-        let (own, others) = (self.whole.pools, other.whole.pools)
+    func hasOnlyDifferentBackends(than other: Self) -> Bool {
+        let (own, others) = (self.effective.pools, other.effective.pools)
         guard own.count == others.count,
-            own.indices(differingFrom: others).allSatisfy({ own[$0].isSame(as: others[$0]) })
+            own.indices(differingFrom: others).allSatisfy({ own[$0].hasSameSettings(as: others[$0]) })
         else { return false }
-        var former = other.whole
-        former.pools = self.whole.pools
-        return former == self.whole
+        var former = other.effective
+        former.pools = self.effective.pools
+        return former == self.effective
     }
 }

@@ -4,10 +4,10 @@ import ServiceLifecycle
 struct DeferredService: Service {
     let service: any Service
     /// Returns when the service may start, or throws a startup error.
-    let begin: @Sendable () async throws -> Void
+    let waitUntilReady: @Sendable () async throws -> Void
 
     func run() async throws {
-        try await self.begin()
+        try await self.waitUntilReady()
         try await self.service.run()
     }
 }

@@ -21,7 +21,7 @@ final class RemoteListClient: Sendable {
     }
 
     /// Sends a request for a list.
-    func fetch(_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListFetchResult {
+    func fetch(_ list: Pool.RemoteList, _ headers: [(name: String, value: String)]) async -> ListFetchResult {
         guard let address = HTTPURL(list.url) else { return .failed(reason: "is not an http or https URL") }
         let client: HTTPClient
         do {
@@ -30,7 +30,7 @@ final class RemoteListClient: Sendable {
             return .failed(reason: "\(error)")
         }
         defer {
-            if let reason = client.takeRefusal() {
+            if let reason = client.takeReloadError() {
                 self.logger.error(
                     "cannot load changed certificates; keeping the previous ones",
                     metadata: ["list": "\(list.name)", "reason": "\(reason)"]
@@ -38,19 +38,19 @@ final class RemoteListClient: Sendable {
             }
         }
         do throws(HTTPClient.Failure) {
-            let request = HTTPClient.Request(address, fields: fields, timeout: list.timeout, sizeMax: list.sizeMax)
-            let answer = try await client.send(request)
-            return .answer(status: answer.status, fields: answer.fields, body: answer.body)
+            let request = HTTPClient.Request(address, headers: headers, timeout: list.timeout, sizeMax: list.maxSize)
+            let response = try await client.send(request)
+            return .response(status: response.status, headers: response.headers, body: response.body)
         } catch {
-            return .failed(reason: error == .tooLarge ? "is longer than max_size, \(list.sizeMax) bytes" : error.text)
+            return .failed(reason: error == .tooLarge ? "is longer than max_size, \(list.maxSize) bytes" : error.text)
         }
     }
 
     /// Returns the cached client for these TLS settings, or creates one, which reads certificate files.
     private func client(by tls: Pool.TLS) throws -> HTTPClient {
         let known = self.clients.withLockedValue { clients -> HTTPClient? in
-            guard let place = clients.firstIndex(where: { $0.tls == tls }) else { return nil }
-            clients.append(clients.remove(at: place))
+            guard let index = clients.firstIndex(where: { $0.tls == tls }) else { return nil }
+            clients.append(clients.remove(at: index))
             return clients.last?.client
         }
         if let known { return known }

@@ -10,17 +10,17 @@ extension PeerListQueries {
     init(of cluster: ClusterService) {
         self.init(
             addresses: { host in
-                guard let list = await cluster.find(PeerLookupResult.Question(.addresses, of: host)) else { return nil }
+                guard let list = await cluster.resolveThroughPeers(PeerLookupResult.Question(.addresses, of: host)) else { return nil }
                 return AgedList(list.addresses.compactMap { ScopedAddress(bytes: $0) }, since: list.age)
             },
             services: { name in
-                guard let list = await cluster.find(PeerLookupResult.Question(.services, of: name)) else { return nil }
+                guard let list = await cluster.resolveThroughPeers(PeerLookupResult.Question(.services, of: name)) else { return nil }
                 return AgedList(list.services.compactMap { ServiceRecord($0) }, since: list.age)
             },
-            backends: { place in
-                let question = PeerLookupResult.Question(.backends, of: place.question)
-                guard let found = await cluster.find(question) else { return nil }
-                let list = try? BackendListEntry.list(bytes: found.text, file: place.name, sizeMax: found.text.count)
+            backends: { source in
+                let question = PeerLookupResult.Question(.backends, of: source.lookupKey)
+                guard let found = await cluster.resolveThroughPeers(question) else { return nil }
+                let list = try? BackendListEntry.list(bytes: found.text, file: source.name, maxSize: found.text.count)
                 return AgedList(list ?? [], since: found.age)
             }
         )
@@ -35,7 +35,7 @@ extension Discovery {
         case .services:
             self.services(of: question.name).map { PeerLookupResult(age: $0.age, services: $0.values.map { .init($0) }) }
         case .backends:
-            self.backends { $0.question == question.name }
+            self.backends { $0.lookupKey == question.name }
                 .map { PeerLookupResult(age: $0.age, text: BackendListEntry.text(of: $0.values)) }
         }
     }
@@ -45,7 +45,7 @@ extension RemoteListKey {
     /// The list's name in cluster queries.
     ///
     /// It is a hash, because a URL may exceed the name length limit.
-    fileprivate var question: String {
+    fileprivate var lookupKey: String {
         let hash = SHA256.hash(Array("\(self.pool) \(self.name)".utf8))
         return hash.map { String($0, radix: 16) }.joined(separator: ".")
     }

@@ -9,12 +9,12 @@ extension MemberReport {
             name: member.identity.name,
             state: State(rawValue: member.state.name) ?? .dead,
             address: member.address,
-            host: member.facts.host,
-            instance: member.facts.instance == 0 ? nil : Int(member.facts.instance),
-            zone: member.facts.zone.isEmpty ? nil : member.facts.zone,
-            version: member.facts.version,
-            ready: member.facts.isReady,
-            draining: member.facts.isDraining,
+            host: member.metadata.host,
+            instance: member.metadata.instance == 0 ? nil : Int(member.metadata.instance),
+            zone: member.metadata.zone.isEmpty ? nil : member.metadata.zone,
+            version: member.metadata.version,
+            ready: member.metadata.isReady,
+            draining: member.metadata.isDraining,
             epoch: Int(clamping: member.identity.epoch),
             inFlight: member.inFlight,
             requestsPerSecond: member.requestsPerSecond,
@@ -22,7 +22,7 @@ extension MemberReport {
             goneSeconds: member.goneAge.map { $0 / .seconds(1) },
             tcpOnly: member.isTCPOnly,
             protocolNumber: member.protocolNumber.map { Int($0) },
-            isOwn: member.isOwn
+            isLocal: member.isLocal
         )
     }
 }
@@ -36,7 +36,7 @@ extension ClusterStatus {
             insecure: report.isInsecure,
             joined: report.isJoined,
             alone: report.isAlone,
-            cutOff: report.isCutOff,
+            cutOff: report.isIsolated,
             protocolNumber: Int(report.commonProtocol),
             missingSeeds: report.missingSeeds.map { .init($0) },
             blockedMembers: report.blockedMembers.map { .init($0) }
@@ -46,6 +46,6 @@ extension ClusterStatus {
 
 extension ClusterStatus.PeerProblem {
     fileprivate init(_ trouble: ClusterReport.Problem) {
-        self.init(name: trouble.name, trouble: trouble.kind, text: trouble.text)
+        self.init(name: trouble.name, code: trouble.kind, message: trouble.message)
     }
 }

@@ -49,7 +49,7 @@ enum Metrics {
         .counter(
             "apus_expressions_given_up_total",
             "Route regex matches aborted as too costly: 400 for a request head, no match for a body."
-        ) { $0.expressionsGivenUp },
+        ) { $0.regexesOverBudget },
     ]
 
     private static let spans: [Metric<NodeReport>] = [
@@ -61,7 +61,7 @@ enum Metrics {
 
     private static let bans: [Metric<BanService>] = [
         .gauge("apus_bans", "Active bans and operator-set rate limits.") { $0.count },
-        .counter("apus_bans_made_total", "Bans created by rules on this node.") { $0.book.madeCount },
+        .counter("apus_bans_made_total", "Bans created by rules on this node.") { $0.banTable.createdCount },
     ]
 
     // MARK: Listeners
@@ -81,7 +81,7 @@ enum Metrics {
         },
         .counter("apus_quic_packets_total", "QUIC packets, by outcome.", by: "outcome") { $0.packets },
         .counter("apus_listener_answers_total", "Route redirects and fixed responses, by status code.", by: "code") {
-            $0.answers
+            $0.localResponses
         },
     ]
 
@@ -105,7 +105,7 @@ enum Metrics {
             "apus_tls_revocation_list_expiry_timestamp_seconds",
             "Expiry time of a CA's certificate revocation list, in Unix seconds.",
             by: "authority"
-        ) { $0.listEnds },
+        ) { $0.crlExpiries },
         .counter("apus_tls_handshakes_total", "Completed client TLS handshakes.") { $0.handshakes },
         .counter(
             "apus_tls_handshake_failures_total",
@@ -155,7 +155,7 @@ enum Metrics {
             "apus_invalid_responses_total",
             "Invalid backend responses, by violated rule.",
             by: "rule"
-        ) { $0.faults },
+        ) { $0.invalidResponses },
         .histogram("apus_request_duration_seconds", "Time from request head to end of response.") { $0.duration },
         .counter("apus_request_bytes_total", "Payload bytes of requests.") { $0.requestBytes },
         .counter("apus_response_bytes_total", "Bytes of responses, heads included.") { $0.responseBytes },
@@ -165,7 +165,7 @@ enum Metrics {
         .counter("apus_mirrored_requests_total", "Requests mirrored to this pool.") { $0.mirrors },
         .counter("apus_mirrored_requests_dropped_total", "Mirrored requests dropped.") { $0.mirrorsDropped },
         .counter("apus_retries_refused_total", "Retries denied by the pool's budget or limit.") {
-            $0.retriesRefused
+            $0.retriesRejected
         },
         .gauge("apus_pool_waiting", "Requests queued for a backend with capacity.") { $0.waiting },
     ]
@@ -213,9 +213,9 @@ enum Metrics {
     ///
     /// Removed backends are included, so that sums over a pool never decrease.
     private static func counts(_ pools: [PoolReport]) -> [MetricFamily] {
-        let former = PoolReport.formerBackends
+        let former = PoolReport.removedBackendsLabel
         let records = pools.flatMap { pool in
-            (pool.backends.map { ($0.name, $0.counts) } + [(former, pool.former)]).map { name, counts in
+            (pool.backends.map { ($0.name, $0.counts) } + [(former, pool.removedCounts)]).map { name, counts in
                 ([Label("pool", pool.name), Label("backend", name)], counts)
             }
         }
@@ -261,7 +261,7 @@ enum Metrics {
     // MARK: The cluster
 
     private static func families(_ report: ClusterReport) -> [MetricFamily] {
-        let others = report.members.filter { !$0.isOwn && ($0.state == .alive || $0.state == .suspect) }
+        let others = report.members.filter { !$0.isLocal && ($0.state == .alive || $0.state == .suspect) }
         let traffic = report.traffic.map { count in
             let labels = [
                 Label("direction", count.direction.rawValue), Label("transport", count.transport.rawValue),
@@ -285,18 +285,18 @@ enum Metrics {
             $0.isAlone ? 1 : 0
         },
         .gauge("apus_cluster_missing_seeds", "Seeds that are not in the cluster, by reason.", by: "reason") {
-            Metrics.count($0.missingSeeds, of: ClusterReport.Problem.ofSeeds)
+            Metrics.count($0.missingSeeds, of: ClusterReport.Problem.seedKinds)
         },
         .gauge(
             "apus_cluster_blocked_members",
             "Live members to which some of this node's traffic is blocked, by reason.",
             by: "reason"
-        ) { Metrics.count($0.blockedMembers, of: ClusterReport.Problem.ofMembers) },
+        ) { Metrics.count($0.blockedMembers, of: ClusterReport.Problem.memberKinds) },
     ]
 
     /// Counts problems by kind, including kinds with a count of 0.
-    private static func count(_ troubles: [ClusterReport.Problem], of kinds: [String]) -> [String: Int] {
-        Dictionary(kinds.map { ($0, 0) } + troubles.map { ($0.kind, 1) }, uniquingKeysWith: +)
+    private static func count(_ problems: [ClusterReport.Problem], of kinds: [String]) -> [String: Int] {
+        Dictionary(kinds.map { ($0, 0) } + problems.map { ($0.kind, 1) }, uniquingKeysWith: +)
     }
 
     private static let ages: [Metric<ClusterReport.Member>] = [
@@ -312,7 +312,7 @@ enum Metrics {
 
     private static let overrides: [Metric<ClusterReport>] = [
         .gauge("apus_cluster_overrides", "Active backend overrides.") {
-            $0.decisions.count { $0.kind == .override }
+            $0.overrides.count { $0.kind == .override }
         }
     ]
 }

@@ -8,7 +8,7 @@ extension Node {
     /// unparsable list is an error instead of a warning.
     static func problems(ofBackends path: String, isStrict: Bool) -> [FileProblem] {
         let file = BackendFile(path: path)
-        switch file.answer {
+        switch file.result {
         case .found:
             return []
         case .none(let reason, _):

@@ -27,9 +27,9 @@ extension Node {
         return CertificateManager(
             name: part.name,
             isShared: isShared,
-            folder: part.configuration.node.stateDirectory,
+            directory: part.configuration.node.stateDirectory,
             issued: proxy.issued,
-            listeners: { proxy.securedListeners },
+            listeners: { proxy.tlsListeners },
             readiness: readiness,
             alias: { await lookup.alias(of: $0) },
             eventLoop: eventLoop,
@@ -40,7 +40,7 @@ extension Node {
     /// Forces the renewal of a name's certificate.
     static func renew(_ name: String, _ certificates: CertificateManager) async -> CommandOutcome {
         await certificates.renew(name)
-            ? .done : .missing("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")
+            ? .done : .notFound("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")
     }
 }
 
@@ -53,16 +53,16 @@ struct CertificateService: Service {
     /// The interval for checking the configuration and the certificate files, which take precedence over ACME.
     private static let interval = Duration.seconds(1)
 
-    let keeper: CertificateManager
+    let manager: CertificateManager
     let reload: ConfigurationReloader
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while (try? await Task.sleep(for: Self.interval)) != nil {
-                await self.keeper.want(self.reload.certificates)
+                await self.manager.configure(self.reload.certificates)
             }
         }
-        await self.keeper.end()
+        await self.manager.stop()
     }
 }
 
@@ -74,11 +74,11 @@ extension CertificateReport {
             name: status.name,
             issuer: status.issuer,
             expiresSeconds: status.notAfter.map { $0 - now },
-            nextSeconds: status.nextAt.map { max(0, $0 - now) },
+            renewalSeconds: status.nextAt.map { max(0, $0 - now) },
             orderedBy: status.orderedBy,
             failures: status.failures,
             error: status.error,
-            proof: status.proof
+            challengeType: status.challengeType
         )
     }
 }

@@ -25,13 +25,13 @@ extension Node {
         case .adminTokens(let path): AdminServerFactory.problems(ofTokens: path)
         case .accountKey(let path): CertificateOrder.problems(ofKey: path)
         case .backends(let path): Self.problems(ofBackends: path, isStrict: isStrict)
-        case .users, .tokenKeys, .passwordHash: AuthFileValidator.problems(of: file)
-        case .addresses(let path): IPBlocklist.problems(ofFile: path)
-        case .page(let path): ErrorPageLoadError.problems(ofPage: path)
-        case .folder(let path): StaticFileServer.problems(of: path)
+        case .users, .jwks, .passwordHash: AuthFileValidator.problems(of: file)
+        case .blocklist(let path): IPBlocklist.problems(ofFile: path)
+        case .errorPage(let path): ErrorPageLoadError.problems(ofPage: path)
+        case .directory(let path): StaticFileServer.problems(of: path)
         case .map(let path, let kind, let ignoresCase):
             MapTable.problems(of: path, kind, ignoresCase: ignoresCase)
-        case .certificate, .key, .authorities, .revocations, .suppliedCertificate, .suppliedTrust:
+        case .certificate, .key, .caFile, .crlFile, .suppliedCertificate, .suppliedTrust:
             TLSFileValidator.problems(of: file, isStrict: isStrict)
         }
     }

@@ -24,12 +24,12 @@ extension Node {
         ///
         /// Nil if Kubernetes is not configured.
         let ingresses: IngressController?
-        let questions: MemberRPC
+        let rpc: MemberRPC
 
         init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingresses = Node.ingressController(for: configuration)
-            self.questions = MemberRPC(node: name, hasKey: configuration.sharesSecrets)
+            self.rpc = MemberRPC(node: name, hasKey: configuration.sharesSecrets)
         }
     }
 
@@ -61,42 +61,42 @@ extension Node {
         let section = part.configuration.cluster?.forInstance(part.instance)
         var hooks = ClusterHooks()
         let additions = BackendListOverrideCache { discovery.apply($0) }
-        let (dataPlane, quic, questions) = (proxy.cluster, proxy.quic, part.questions)
+        let (dataPlane, quic, rpc) = (proxy.cluster, proxy.quic, part.rpc)
         if section == nil {
             hooks.onView = { view in
-                dataPlane.apply(view.decisions)
-                additions.apply(view.decisions)
+                dataPlane.apply(view.overrides)
+                additions.apply(view.overrides)
             }
         } else {
             hooks.onView = { view in
                 dataPlane.apply(view)
                 quic.apply(view)
-                additions.apply(view.decisions)
+                additions.apply(view.overrides)
                 certificates.apply(view)
-                questions.apply(view)
+                rpc.apply(view)
             }
             hooks.onCertificateDigest = { certificates.announced($1, by: $0) }
-            hooks.certificates = { certificates.answer($0, of: $1) }
-            hooks.nameList = { discovery.list(for: $0) }
+            hooks.certificates = { certificates.respond($0, of: $1) }
+            hooks.localLookupResult = { discovery.list(for: $0) }
             let ingresses = part.configuration.sharesSecrets ? part.ingresses : nil
-            hooks.onInquiry = { questions.answer($0) ?? ingresses?.answer($0) ?? observer.answer($0) }
+            hooks.onPeerQuery = { rpc.handle($0) ?? ingresses?.respond($0) ?? observer.handleQuery($0) }
             hooks.onLoad = { member, report, now in
                 dataPlane.receive(report, from: member, at: now)
-                review.heard(report, at: now)
+                review.observe(report, at: now)
             }
-            hooks.onOpinions = { dataPlane.receive($1, from: $0) }
-            hooks.onGone = { dataPlane.forget($0) }
+            hooks.onHealthReports = { dataPlane.receive($1, from: $0) }
+            hooks.onMemberGone = { dataPlane.forget($0) }
             hooks.onJoined = {
                 readiness.clusterJoined()
                 certificates.joined()
             }
             hooks.onAlone = {
-                readiness.clusterIsSilent()
+                readiness.clusterUnreachable()
                 certificates.joined()
             }
             hooks.onRenamed = { readiness.renamed($0) }
             hooks.sampleLoad = { dataPlane.load(at: $0) }
-            hooks.sampleOpinions = { dataPlane.opinions(at: $0) }
+            hooks.sampleHealthReports = { dataPlane.healthReports(at: $0) }
         }
         let cluster = try ClusterService(
             settings: self.clusterSettings(part, section),
@@ -109,7 +109,7 @@ extension Node {
         guard section != nil else { return cluster }
         discovery.apply(PeerListQueries(of: cluster))
         certificates.share(with: cluster)
-        questions.use(cluster)
+        rpc.use(cluster)
         return cluster
     }
 
@@ -120,7 +120,7 @@ extension Node {
         var settings = ClusterSettings(
             nodeName: part.name,
             epoch: MemberIdentity.epoch(beginningAt: WallClock.milliseconds),
-            facts: self.facts(part),
+            metadata: self.facts(part),
             bindAddress: try section?.address.socketAddress,
             security: section?.security.settings ?? .insecure,
             stateDirectory: part.configuration.node.stateDirectory
@@ -139,8 +139,8 @@ extension Node {
     }
 
     /// Creates the service that publishes the node's readiness to the cluster.
-    static func factsService(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness) -> any Service {
-        ReadinessPublisher(cluster: cluster, readiness: readiness, facts: self.facts(part))
+    static func readinessPublisher(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness) -> any Service {
+        ReadinessPublisher(cluster: cluster, readiness: readiness, info: self.facts(part))
     }
 
     /// The metadata that the node advertises before it is ready.
@@ -179,16 +179,16 @@ extension Configuration.Cluster.Security {
 extension CertificateManager {
     fileprivate func apply(_ view: ClusterView) {
         guard self.isShared else { return }
-        let others = view.living.filter { member in
-            member.identity.name != view.own.name && member.protocolNumber ?? 0 >= GossipProtocol.certificates
+        let others = view.live.filter { member in
+            member.identity.name != view.local.name && member.protocolNumber ?? 0 >= GossipProtocol.certificates
         }
-        self.membersChanged(others.map(\.identity.name), own: view.own.name)
+        self.membersChanged(others.map(\.identity.name), own: view.local.name)
     }
 }
 
 extension ClusterService {
     /// Reads the key file again, and returns a closure that activates its keys.
-    func readKeysToUse() throws -> @Sendable () -> Void {
+    func prepareKeyReload() throws -> @Sendable () -> Void {
         let ring = try self.readKeys()
         return { if let ring { self.replaceKeys(ring) } }
     }

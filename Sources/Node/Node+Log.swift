@@ -13,12 +13,12 @@ extension Node {
     /// Applies the configured log level and destination to all loggers of the process.
     package static func apply(_ log: Configuration.Log) {
         NodeLog.shared.level = Logger.Level(rawValue: log.level.rawValue) ?? .info
-        NodeLog.shared.use(log.syslog.map(SyslogServer.init), messageMax: log.messageMax)
+        NodeLog.shared.setSyslogServer(log.syslog.map(SyslogServer.init), messageMax: log.maxMessageSize)
     }
 
     /// Writes an optional final message verbatim to stderr, and flushes the log as long as it is being read.
-    package static func endLog(_ words: String? = nil) async {
-        if let words { NodeLog.shared.print(words) }
-        await NodeLog.shared.written()
+    package static func flushLog(_ message: String? = nil) async {
+        if let message { NodeLog.shared.print(message) }
+        await NodeLog.shared.flush()
     }
 }

@@ -9,12 +9,12 @@ extension Node {
         let shown = name.prefix(64)
         switch await cluster.forget(name) {
         case .done: return .done
-        case .unknown: return .missing("no member is named \(shown); apus members lists them")
-        case .living(let state):
+        case .unknown: return .notFound("no member is named \(shown); apus members lists them")
+        case .live(let state):
             return .conflict(
                 "\(shown) is \(state.name): only a member that is dead or has left can be forgotten; stop its process first"
             )
-        case .own:
+        case .localNode:
             return .conflict(
                 "\(shown) is this node: stop its process, then run the command on another member"
             )
@@ -31,12 +31,12 @@ extension ConnectivityReport {
                 Member(
                     name: member.name,
                     address: member.addressText,
-                    living: member.isLiving,
-                    answer: ResponseStatus(rawValue: member.answer.rawValue) ?? .silent
+                    isAlive: member.isLive,
+                    response: ResponseStatus(rawValue: member.status.rawValue) ?? .unresponsive
                 )
             },
             passing: findings.passing,
-            faults: findings.faults.map { FailedPath(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
+            failedPaths: findings.failures.map { FailedPath(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
         )
     }
 }

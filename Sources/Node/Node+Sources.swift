@@ -12,21 +12,21 @@ import Statistics
 
 extension Node {
     /// Creates the handlers through which admin endpoints get reports and execute commands.
-    static func sources(
+    static func makeAdminHandlers(
         _ part: ClusterContext,
         _ parts: NodeComponents,
         _ discovery: Discovery,
         _ observer: StatisticsSampler,
         _ certificates: CertificateManager,
-        decisions: ClusterService
+        overrides: ClusterService
     ) -> AdminHandlers {
         let (proxy, reload, readiness) = (parts.proxy, parts.reload, parts.readiness)
-        let cluster = part.configuration.cluster == nil ? nil : decisions
+        let cluster = part.configuration.cluster == nil ? nil : overrides
         let (name, instance, started) = (part.name, part.instance, ContinuousClock.now)
-        let listed = BackendListAdmin(cluster: decisions, discovery: discovery, reload: reload)
-        let desk = OverrideAdmin(cluster: decisions, discovery: discovery)
-        let asked = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
-            .alone(name: name, instance: instance, readiness: readiness, inFlight: inFlight)
+        let listed = BackendListAdmin(cluster: overrides, discovery: discovery, reload: reload)
+        let overrideAdmin = OverrideAdmin(cluster: overrides, discovery: discovery)
+        let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
+            .standalone(name: name, instance: instance, readiness: readiness, inFlight: inFlight)
         }
         return AdminHandlers(
             status: {
@@ -42,23 +42,23 @@ extension Node {
             },
             pools: { await Self.report(proxy, discovery, readiness).pools },
             backends: { pool, name in await proxy.report(ofBackend: name, in: pool) },
-            faults: { observer.faults.withLockedValue { $0 } },
+            sourceErrors: { observer.sourceErrors.withLockedValue { $0 } },
             members: {
                 if let cluster { return await cluster.report().members.map { MemberReport($0) } }
-                return [asked.alone(await proxy.inFlight())]
+                return [localNode.standaloneMember(await proxy.inFlight())]
             },
-            overview: { await observer.overview($0, at: asked) },
-            courses: { await observer.courses($0, at: asked) },
-            override: { await Self.decide($0, proxy: proxy, discovery: discovery, cluster: decisions) },
+            overview: { await observer.overview($0, at: localNode) },
+            timeSeries: { await observer.timeSeries($0, at: localNode) },
+            override: { await Self.applyOverride($0, proxy: proxy, discovery: discovery, cluster: overrides) },
             nodeDrain: { Self.drain($0, readiness) },
             forgetMember: { await Self.forget($0, cluster: cluster) },
-            checkMembers: { await cluster?.surveyPaths().map { ConnectivityReport($0) } },
+            checkMembers: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
             additions: { await listed.report() },
-            list: { await listed.carryOut($0) },
-            decisions: { await desk.report() },
-            takeBack: { pool, backend in
-                let outcome = await desk.takeBack(pool: pool, backend: backend)
-                await reload.changeBackends()
+            changeBackendList: { await listed.execute($0) },
+            overrides: { await overrideAdmin.report() },
+            removeOverrides: { pool, backend in
+                let outcome = await overrideAdmin.removeOverrides(pool: pool, backend: backend)
+                await reload.applyBackendChanges()
                 return outcome
             },
             certificates: { await certificates.statuses().map { CertificateReport($0) } },
@@ -81,7 +81,7 @@ extension Node {
 extension Node {
     /// Drains or undrains the node on an operator's command.
     private static func drain(_ isDraining: Bool, _ readiness: Readiness) -> CommandOutcome {
-        readiness.operatorDrains(isDraining)
+        readiness.setOperatorDrain(isDraining)
         return .done
     }
 
@@ -102,7 +102,7 @@ extension Node {
     }
 
     /// Sets or clears a backend override.
-    private static func decide(
+    private static func applyOverride(
         _ command: BackendCommand,
         proxy: ProxyServer,
         discovery: Discovery,
@@ -114,10 +114,10 @@ extension Node {
         var isKnown = backends?.isEmpty == false
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
-            isKnown = await cluster.decisions().contains { $0.subject == subject }
+            isKnown = await cluster.overrides().contains { $0.subject == subject }
         }
         guard isKnown else {
-            return .missing(
+            return .notFound(
                 backends == nil
                     ? "no pool is named \(command.pool)"
                     : "pool \(command.pool) has no backend named \(command.backend)"
@@ -125,10 +125,10 @@ extension Node {
         }
         let origin = discovery.origin(of: command.backend, in: command.pool)
         let expiry = command.expiry(now: WallClock.milliseconds, origin: origin)
-        guard await cluster.decide(subject, value: value, expiry: expiry) else {
+        guard await cluster.setOverride(subject, value: value, expiry: expiry) else {
             return .unavailable("the node is starting or shutting down, or has too many overrides")
         }
-        return await cluster.whenKept(.override).map { .notKept($0) } ?? .done
+        return await cluster.waitUntilSaved(.override).map { .notPersisted($0) } ?? .done
     }
 }
 
@@ -160,7 +160,7 @@ extension StatusReport {
 
 extension MemberReport {
     /// The member report of a standalone node.
-    fileprivate static func alone(name: String, instance: Int?, readiness: Readiness, inFlight: Int) -> MemberReport {
+    fileprivate static func standalone(name: String, instance: Int?, readiness: Readiness, inFlight: Int) -> MemberReport {
         MemberReport(
             name: name,
             state: .alive,
@@ -173,7 +173,7 @@ extension MemberReport {
             epoch: 0,
             inFlight: inFlight,
             ageSeconds: 0,
-            isOwn: true
+            isLocal: true
         )
     }
 }

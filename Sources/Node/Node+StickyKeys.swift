@@ -25,10 +25,10 @@ extension Node {
     /// They come from the cluster's key file, or else from a file generated in the state directory so that they survive
     /// a restart. Instances that share the directory share the file.
     static func sharedKeys(logger: Logger) -> QUICSharedState.KeySource {
-        let made = NIOLockedValueBox<KeyRing?>(nil)
+        let ephemeral = NIOLockedValueBox<KeyRing?>(nil)
         return { configuration in
             if case .keyFile(let path)? = configuration.cluster?.security { return try KeyFile.read(at: path) }
-            return try Self.ownKeys(configuration, made: made, logger: logger)
+            return try Self.localKeys(configuration, ephemeral: ephemeral, logger: logger)
         }
     }
 
@@ -37,7 +37,7 @@ extension Node {
         do throws(KeyFileError) {
             _ = try KeyFile.read(at: path)
         } catch {
-            return error.faults.map { FileProblem("\(path)\($0.line.map { ":\($0)" } ?? ""): \($0.problem.text)") }
+            return error.issues.map { FileProblem("\(path)\($0.line.map { ":\($0)" } ?? ""): \($0.problem.message)") }
         }
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return [] }
@@ -49,8 +49,8 @@ extension Node {
     /// A missing file is only a warning if its directory is missing too, as on a host where configurations are only
     /// edited.
     static func problems(ofClusterKeys path: String) -> [FileProblem] {
-        let folder = path.lastIndex(of: "/").map { path[..<$0] } ?? ""
-        guard access(path, F_OK) != 0, errno == ENOENT, !folder.isEmpty, access(String(folder), F_OK) != 0 else {
+        let directory = path.lastIndex(of: "/").map { path[..<$0] } ?? ""
+        guard access(path, F_OK) != 0, errno == ENOENT, !directory.isEmpty, access(String(directory), F_OK) != 0 else {
             return Self.problems(ofKeys: path)
         }
         return [
@@ -61,24 +61,24 @@ extension Node {
     /// Loads or creates the key file in the state directory.
     ///
     /// Falls back to an in-memory key if that fails.
-    private static func ownKeys(
+    private static func localKeys(
         _ configuration: Configuration,
-        made: NIOLockedValueBox<KeyRing?>,
+        ephemeral: NIOLockedValueBox<KeyRing?>,
         logger: Logger
     ) throws -> KeyRing {
         var generator = SystemRandomNumberGenerator()
         let path = "\(configuration.node.stateDirectory)/sticky.key"
         do {
-            return try KeyFile.readOrMake(at: path, using: &generator)
+            return try KeyFile.readOrCreate(at: path, using: &generator)
         } catch {
             // An existing file without a valid key must be fixed by the operator.
             guard error.isUnusable else { throw error }
-            if let ring = made.withLockedValue({ $0 }) { return ring }
+            if let ring = ephemeral.withLockedValue({ $0 }) { return ring }
             let reasons: Logger.Metadata = ["reason": "\(error)"]
             logger.warning("cannot persist the sticky cookie key: sessions end on restart", metadata: reasons)
-            let text = "\(ClusterKey.newText(using: &generator))\n"
+            let text = "\(ClusterKey.generateBase64(using: &generator))\n"
             let ring = try KeyFile.read(Array(text.utf8), file: path)
-            made.withLockedValue { $0 = ring }
+            ephemeral.withLockedValue { $0 = ring }
             return ring
         }
     }
@@ -87,9 +87,9 @@ extension Node {
 extension KeyFileError {
     /// Whether the file could not be read or created.
     fileprivate var isUnusable: Bool {
-        self.faults.contains { fault in
-            switch fault.problem {
-            case .unreadable, .noFile: true
+        self.issues.contains { failure in
+            switch failure.problem {
+            case .unreadable, .notRegularFile: true
             default: false
             }
         }

@@ -27,9 +27,9 @@ package final class Node: Sendable {
     private let clusterServices: [any Service]
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
-    private let review: OverrideCleanupService
+    private let overrideCleanup: OverrideCleanupService
     private let endpoints: [any Service]
-    private let common: SharedServices
+    private let sharedServices: SharedServices
     private let containers: ContainerService
     private let ingresses: IngressService?
     private let admin: AdminServer?
@@ -62,8 +62,8 @@ package final class Node: Sendable {
         self.name = Self.name(configuration.node.name, instance: instance)
         let logger = logger.naming(node: self.name)
         let inherited = try InheritedSockets.take()
-        let joined = MergedConfiguration(configuration.using(inherited), first)
-        let configuration = joined.whole
+        let merged = MergedConfiguration(configuration.using(inherited), first)
+        let configuration = merged.effective
         Self.warn(ofUnused: inherited, by: configuration, logger: logger)
         let controlGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let controlLoop = controlGroup.next()
@@ -76,7 +76,7 @@ package final class Node: Sendable {
         let readiness = Readiness(proxy: proxy, part) { discovery.unreadLists }
         let observer = StatisticsSampler(of: proxy)
         (self.discovery, self.proxy, self.readiness, self.observer) = (discovery, proxy, readiness, observer)
-        self.review = OverrideCleanupService(discovery: discovery, logger: logger)
+        self.overrideCleanup = OverrideCleanupService(discovery: discovery, logger: logger)
         self.certificates = Self.makeCertificates(part, proxy, readiness, lookup, controlLoop)
         self.cluster = try Self.makeCluster(
             part,
@@ -85,21 +85,21 @@ package final class Node: Sendable {
             readiness: readiness,
             observer: observer,
             certificates: self.certificates,
-            review: self.review,
+            review: self.overrideCleanup,
             eventLoop: controlLoop
         )
         let cluster = configuration.cluster == nil ? nil : self.cluster
-        self.clusterServices = cluster.map { [$0, Self.factsService(part, $0, readiness)] } ?? []
+        self.clusterServices = cluster.map { [$0, Self.readinessPublisher(part, $0, readiness)] } ?? []
         let operators = try AdminServerFactory(configuration, instance: instance)
         self.reload = ConfigurationReloader(
             of: proxy,
             discovery: discovery,
             readiness: readiness,
-            configuration: joined,
-            faults: observer.faults,
+            configuration: merged,
+            sourceErrors: observer.sourceErrors,
             logger: logger,
             load: { () throws(InvalidConfigurationError) in try load().using(inherited) }
-        ) { try operators.readTokens(after: cluster?.readKeysToUse()) }
+        ) { try operators.readTokens(after: cluster?.prepareKeyReload()) }
         self.containers = ContainerService(source: containers, reload: self.reload)
         self.ingresses = IngressService(part, reload: self.reload, discovery: discovery, cluster: cluster)
         let check = shared.map { RolloutValidator(load: $0.load, inherited: inherited, lookup: lookup) }
@@ -110,9 +110,9 @@ package final class Node: Sendable {
             reload: self.reload,
             readiness: readiness
         )
-        self.common = SharedServices(part, parts, lists: lists)
-        let own = Self.sources(part, parts, discovery, observer, self.certificates, decisions: self.cluster)
-        let sources = self.common.extend(own)
+        self.sharedServices = SharedServices(part, parts, lists: lists)
+        let own = Self.makeAdminHandlers(part, parts, discovery, observer, self.certificates, overrides: self.cluster)
+        let sources = self.sharedServices.extend(own)
         (self.admin, self.metrics) = operators.servers(sources, controlGroup, logger)
         self.health = try Self.healthServer(configuration.health, inherited, readiness, sources, controlGroup, logger)
         self.endpoints = [self.health as (any Service)?, self.admin, self.metrics].compactMap { $0 }
@@ -128,7 +128,7 @@ package final class Node: Sendable {
     ) throws -> ProxyServer {
         let keys = self.sharedKeys(logger: logger)
         return try ProxyServer(
-            configuration: discovery.draft(configuration),
+            configuration: discovery.unresolved(configuration),
             nodeName: name,
             loops: .threads(configuration.node.threads ?? System.coreCount),
             controlLoop: controlLoop,
@@ -159,12 +159,12 @@ package final class Node: Sendable {
             // Bind first, so that a node that cannot start logs only the reason.
             try await self.proxy.bindListeners()
         } catch {
-            await self.end()
+            await self.shutDown()
             throw error
         }
         await self.certificates.restore(self.reload.certificates)
-        await self.common.restore()
-        if self.clusterServices.isEmpty { await self.cluster.startAlone() }
+        await self.sharedServices.restore()
+        if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
         if handlesSignals { await SecondInterrupt.watch() }
         // Services shut down in reverse order, so the endpoints stay up until the data plane is drained.
         let signals: [any Service] =
@@ -175,13 +175,13 @@ package final class Node: Sendable {
         // Pods keep changing while the data plane drains.
         let ingresses: [any Service] = self.ingresses.map { [$0] } ?? []
         let services =
-            signals + self.endpoints + clusterServices + ingresses + self.common.services + [
-                self.observer, self.review,
+            signals + self.endpoints + clusterServices + ingresses + self.sharedServices.services + [
+                self.observer, self.overrideCleanup,
                 ProxyService(
                     untilBound: {
                         try await self.untilEndpointsBound()
                         for case let cluster as ClusterService in self.clusterServices {
-                            try await cluster.untilBound()
+                            try await cluster.waitUntilBound()
                         }
                     },
                     proxy: self.proxy,
@@ -191,7 +191,7 @@ package final class Node: Sendable {
                     name: self.name,
                     logger: self.logger
                 ),
-                CertificateService(keeper: self.certificates, reload: self.reload), self.containers,
+                CertificateService(manager: self.certificates, reload: self.reload), self.containers,
             ]
         var groupLogger = self.logger
         groupLogger.logLevel = max(groupLogger.logLevel, .error)
@@ -205,10 +205,10 @@ package final class Node: Sendable {
         do {
             try await group.run()
         } catch {
-            await self.end()
+            await self.shutDown()
             throw error
         }
-        await self.end()
+        await self.shutDown()
     }
 
     /// Waits until the health, admin and metrics servers are bound, and throws if one fails.
@@ -223,10 +223,10 @@ package final class Node: Sendable {
         }
     }
 
-    private func end() async {
+    private func shutDown() async {
         await self.proxy.shutdown()
         await self.cluster.close()
-        self.common.end()
+        self.sharedServices.end()
         try? await self.controlGroup.shutdownGracefully()
     }
 
@@ -280,7 +280,7 @@ package final class Node: Sendable {
         return HealthServer(
             endpoint: health.address ?? .ip("0.0.0.0", port: 0),
             inherited: sockets,
-            isInformed: { try await readiness.untilInformed() },
+            waitForSiblings: { try await readiness.untilSiblingsKnown() },
             sources: sources,
             group: group,
             logger: logger

@@ -24,7 +24,7 @@ struct AdminServerFactory {
 
     /// Reads the token files again, and returns a closure that calls `use` and then activates the tokens.
     func readTokens(after use: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
-        let (useTokens, useRolloutTokens) = (try self.tokens?.readAnew(), try self.rolloutTokens?.readAnew())
+        let (useTokens, useRolloutTokens) = (try self.tokens?.prepareReload(), try self.rolloutTokens?.prepareReload())
         return {
             use?()
             useTokens?()
@@ -65,7 +65,7 @@ struct AdminServerFactory {
     }
 
     static func problems(ofTokens path: String) -> [FileProblem] {
-        do throws(TokenFile.Fault) {
+        do throws(TokenFile.LoadError) {
             _ = try TokenFile.read(at: path)
         } catch {
             return [FileProblem(error.description)]

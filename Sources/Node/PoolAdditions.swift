@@ -6,7 +6,7 @@ import Synchronization
 final class BackendListOverrideCache: Sendable {
     /// A pool's parsed changes and the overrides they came from.
     private struct Entry {
-        var decisions: [BackendOverride]
+        var overrides: [BackendOverride]
         var additions: [BackendAddition]
     }
 
@@ -21,19 +21,19 @@ final class BackendListOverrideCache: Sendable {
     /// Applies the active overrides, which must be sorted by pool.
     ///
     /// Only changed pools are parsed again, because the others may have thousands of addresses.
-    func apply(_ decisions: [BackendOverride]) {
+    func apply(_ overrides: [BackendOverride]) {
         let additions: [String: [BackendAddition]]? = self.entries.withLock { entries in
             var next: [String: Entry] = [:]
-            var rest = decisions.filter { $0.kind == .addition }[...]
+            var rest = overrides.filter { $0.kind == .addition }[...]
             var isChanged = false
             while let pool = rest.first?.subject.pool {
                 let part = rest.prefix { $0.subject.pool == pool }
                 rest = rest.dropFirst(part.count)
-                if let known = entries[pool], known.decisions.elementsEqual(part) {
+                if let known = entries[pool], known.overrides.elementsEqual(part) {
                     next[pool] = known
                 } else {
                     let additions = part.compactMap { BackendAddition($0) }
-                    next[pool] = Entry(decisions: Array(part), additions: additions)
+                    next[pool] = Entry(overrides: Array(part), additions: additions)
                     isChanged = true
                 }
             }
@@ -49,8 +49,8 @@ extension BackendAddition {
     /// Converts a presence override.
     ///
     /// Returns nil for an address format from a newer release.
-    fileprivate init?(_ decision: BackendOverride) {
-        guard let address = try? Endpoint.ofBackend(decision.subject.backend), let value = decision.value else {
+    fileprivate init?(_ backendOverride: BackendOverride) {
+        guard let address = try? Endpoint.parseBackend(backendOverride.subject.backend), let value = backendOverride.value else {
             return nil
         }
         self.init(address: address, change: value == BackendOverride.removed ? .removed : .added(weight: Int(value)))

@@ -14,17 +14,17 @@ struct ProxyService: Service {
     /// The interval between status updates for `systemctl status`.
     private static let statusInterval = Duration.seconds(5)
     /// The stop timeout extension requested from systemd during shutdown, renewed after half of it.
-    private static let timeAhead = Duration.seconds(10)
+    private static let timeoutExtension = Duration.seconds(10)
     /// The maximum time an access log line stays buffered.
     private static let accessLogInterval = Duration.milliseconds(250)
     /// The interval for checking that the access log is writable.
-    private static let accessLogReview = Duration.seconds(1)
+    private static let accessLogCheckInterval = Duration.seconds(1)
     /// The maximum time a finished span stays buffered while the collector is accepting spans.
     private static let spanInterval = Duration.seconds(1)
     /// The interval for checking certificate files.
     private static let certificateInterval = Duration.seconds(2)
     /// The interval for checking memory use and connection counts.
-    private static let roomInterval = Duration.seconds(1)
+    private static let capacityCheckInterval = Duration.seconds(1)
 
     /// Waits until all non-listener addresses are bound.
     ///
@@ -39,30 +39,30 @@ struct ProxyService: Service {
 
     func run() async throws {
         try await self.untilBound()
-        await self.reload.findBackends()
+        await self.reload.resolveBackends()
         await self.proxy.start()
         self.readiness.listenersBound()
         let memory = HeapTrimmer()
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.serve() }
-            group.addTask { await self.every(Self.beatInterval) { await self.beat() } }
-            group.addTask { await self.every(Self.statusInterval) { await self.tellStatus() } }
+            group.addTask { await self.every(Self.beatInterval) { await self.heartbeat() } }
+            group.addTask { await self.every(Self.statusInterval) { await self.reportStatus() } }
             group.addTask { await self.every(Self.accessLogInterval) { self.proxy.flushAccessLogs() } }
-            group.addTask { await self.every(Self.accessLogReview) { self.proxy.reviewAccessLog() } }
+            group.addTask { await self.every(Self.accessLogCheckInterval) { self.proxy.reportAccessLogProblems() } }
             group.addTask { await self.every(Self.spanInterval) { self.proxy.exportSpans() } }
-            group.addTask { await self.discovery.run { await self.reload.changeBackends() } }
-            group.addTask { await self.every(Self.roomInterval) { await self.proxy.reviewRoom() } }
-            group.addTask { await self.every(HeapTrimmer.interval) { await memory.look() } }
+            group.addTask { await self.discovery.run { await self.reload.applyBackendChanges() } }
+            group.addTask { await self.every(Self.capacityCheckInterval) { await self.proxy.checkOverload() } }
+            group.addTask { await self.every(HeapTrimmer.interval) { await memory.trimIfNeeded() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshCertificates() } }
-            group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshAccess() } }
+            group.addTask { await self.every(Self.certificateInterval) { await self.proxy.reloadAuthFiles() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshMaps() } }
-            group.addTask { await self.every(Self.certificateInterval, atOnce: true) { await self.proxy.fetchKeys() } }
+            group.addTask { await self.every(Self.certificateInterval, immediately: true) { await self.proxy.fetchKeys() } }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
             // Wait for the first task to end: by graceful shutdown, cancellation after another service failed, or an
             // error.
             try await group.next()
-            if !Task.isCancelled { await self.end() }
+            if !Task.isCancelled { await self.shutDown() }
         }
     }
 
@@ -72,7 +72,7 @@ struct ProxyService: Service {
     private func serve() async throws {
         guard (try? await self.readiness.untilServing()) != nil else { return }
         // Apply the cluster's state first, so that it already affects the first request.
-        await self.reload.changeBackends()
+        await self.reload.applyBackendChanges()
         // Lists loaded just now may have added backends that are not yet health-checked.
         guard (try? await self.readiness.untilServing()) != nil else { return }
         try await self.proxy.beginAccepting()
@@ -80,7 +80,7 @@ struct ProxyService: Service {
         guard (try? await self.readiness.untilStarted()) != nil else { return }
         ServiceManager.ready(status: await self.statusLine())
         self.logger.notice("started")
-        self.readiness.startTold()
+        self.readiness.startupNotified()
         try? await gracefulShutdown()
     }
 
@@ -89,13 +89,13 @@ struct ProxyService: Service {
     }
 
     /// Records a heartbeat if every event loop, including the control loop, responds.
-    private func beat() async {
+    private func heartbeat() async {
         guard await self.proxy.isAlive() else { return }
         self.readiness.heartbeat()
         ServiceManager.watchdog()
     }
 
-    private func tellStatus() async {
+    private func reportStatus() async {
         ServiceManager.status(await self.statusLine())
     }
 
@@ -108,7 +108,7 @@ struct ProxyService: Service {
 
     /// Shuts down gracefully: reports unready, keeps accepting for the notice period, then waits for in-flight
     /// requests.
-    private func end() async {
+    private func shutDown() async {
         let drain = self.reload.drain
         self.readiness.drainBegan()
         let times: Logger.Metadata = ["notice": "\(drain.notice)", "deadline": "\(drain.deadline)"]
@@ -117,8 +117,8 @@ struct ProxyService: Service {
         let left =
             await withTaskGroup(of: Int?.self) { group in
                 group.addTask {
-                    await self.every(Self.timeAhead / 2, atOnce: true) {
-                        ServiceManager.extendTimeout(by: Self.timeAhead)
+                    await self.every(Self.timeoutExtension / 2, immediately: true) {
+                        ServiceManager.extendTimeout(by: Self.timeoutExtension)
                     }
                     return nil
                 }
@@ -138,8 +138,8 @@ struct ProxyService: Service {
         await self.proxy.shutdown()
     }
 
-    private func every(_ interval: Duration, atOnce: Bool = false, _ action: @Sendable () async -> Void) async {
-        if atOnce { await action() }
+    private func every(_ interval: Duration, immediately: Bool = false, _ action: @Sendable () async -> Void) async {
+        if immediately { await action() }
         while (try? await Task.sleep(for: interval)) != nil { await action() }
     }
 }

@@ -12,7 +12,7 @@ extension Readiness {
     func hostReport(of name: String) -> HostReadinessReport {
         HostReadinessReport(
             instance: name,
-            own: self.report,
+            local: self.report,
             siblings: Dictionary(self.siblings.map { ($0.name, $0.check) }) { first, _ in first }
         )
     }
@@ -20,11 +20,11 @@ extension Readiness {
     /// Waits until this node knows the state of the other instances, or is ready itself.
     ///
     /// A newly started node knows no siblings, and would report the host as unready although they are serving.
-    func untilInformed() async throws {
-        while !self.isInformed { try await Task.sleep(for: .milliseconds(10)) }
+    func untilSiblingsKnown() async throws {
+        while !self.areSiblingsKnown { try await Task.sleep(for: .milliseconds(10)) }
     }
 
-    private var isInformed: Bool {
+    private var areSiblingsKnown: Bool {
         let report = self.report
         return report.ready || report.checks["cluster"]?.ok ?? true
     }

@@ -17,15 +17,15 @@ final class Readiness: Sendable {
     private struct State {
         var areListenersOpen = false
         /// Whether systemd has been notified of startup.
-        var isStartTold = false
+        var isStartupNotified = false
         var isDraining = false
         var isDrainedByOperator = false
         /// Whether the cluster's state was pulled.
         var isJoined = false
         /// Whether no member responds from which the state could be pulled.
-        var isSilent = false
+        var isClusterUnreachable = false
         /// The node's replacement name after a name conflict, if any.
-        var otherName: String?
+        var conflictName: String?
         /// Whether this node has synced certificates from the other members.
         var areCertificatesKnown = false
         /// The names without a certificate yet, or nil if ACME is not used.
@@ -35,7 +35,7 @@ final class Readiness: Sendable {
         /// Whether the node has ever served the rolled-out configuration.
         ///
         /// Nil if its host does not use rollouts.
-        var shared: ReadinessReport.Check?
+        var rolloutCheck: ReadinessReport.Check?
         /// When the listeners were bound; nil before.
         var bound: ContinuousClock.Instant?
         var heartbeat = ContinuousClock.now
@@ -69,17 +69,17 @@ final class Readiness: Sendable {
     }
 
     /// Records that no member responds, so the node stops waiting for the cluster's state.
-    func clusterIsSilent() {
-        self.state.withLockedValue { $0.isSilent = true }
+    func clusterUnreachable() {
+        self.state.withLockedValue { $0.isClusterUnreachable = true }
     }
 
     /// Records the name that this node took after a name conflict.
     func renamed(_ name: String) {
-        self.state.withLockedValue { $0.otherName = name }
+        self.state.withLockedValue { $0.conflictName = name }
     }
 
     /// Records that certificates have been synced from the other members.
-    func certificatesKnown() {
+    func certificatesSynchronized() {
         self.state.withLockedValue { $0.areCertificatesKnown = true }
     }
 
@@ -92,7 +92,7 @@ final class Readiness: Sendable {
     ///
     /// Once it has, this check keeps passing.
     func sharedConfiguration(isServed: Bool, _ detail: String) {
-        self.state.withLockedValue { $0.shared = .init(ok: isServed || $0.shared?.ok == true, detail: detail) }
+        self.state.withLockedValue { $0.rolloutCheck = .init(ok: isServed || $0.rolloutCheck?.ok == true, detail: detail) }
     }
 
     /// Records that all listeners are bound but not yet accepting.
@@ -113,7 +113,7 @@ final class Readiness: Sendable {
     }
 
     /// Drains or undrains the node on an operator's command.
-    func operatorDrains(_ isDraining: Bool) {
+    func setOperatorDrain(_ isDraining: Bool) {
         self.state.withLockedValue { $0.isDrainedByOperator = isDraining }
     }
 
@@ -128,7 +128,7 @@ final class Readiness: Sendable {
     /// The other instances of this host as the cluster knows them.
     var siblings: [Sibling] { self.proxy.cluster.siblings }
 
-    var isEnding: Bool { self.state.withLockedValue { $0.isDraining } }
+    var isShuttingDown: Bool { self.state.withLockedValue { $0.isDraining } }
 
     /// Whether every event loop has responded recently.
     var isLive: Bool {
@@ -139,7 +139,7 @@ final class Readiness: Sendable {
     var report: ReadinessReport {
         let state = self.state.withLockedValue { $0 }
         let unchecked = self.proxy.uncheckedCount
-        let isDeadlineOver = Self.isOver(Self.firstResultsDeadline, since: state.bound)
+        let isDeadlineOver = Self.hasElapsed(Self.firstResultsDeadline, since: state.bound)
         let criticalDown = self.proxy.criticalPoolsDown
         let broken = self.proxy.brokenListeners
         var checks: [String: ReadinessReport.Check] = [
@@ -172,16 +172,16 @@ final class Readiness: Sendable {
         // No deadline here: a node without routes would respond with 404, which load balancers do not treat as a
         // failure.
         checks["kubernetes"] = self.ingresses.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
-        checks["rollout"] = state.shared
+        checks["rollout"] = state.rolloutCheck
         if self.joinTimeout != nil {
             // A node that loses the cluster later stays ready, and so does one that never finds it.
             checks["cluster"] = .init(
-                ok: self.knowsDecisions(state),
+                ok: self.hasClusterState(state),
                 detail: state.isJoined ? "joined" : "no member has responded yet"
             )
             checks["name"] = .init(
                 ok: true,
-                detail: state.otherName.map { "another node has this name, so this one is \($0): rename one" }
+                detail: state.conflictName.map { "another node has this name, so this one is \($0): rename one" }
                     ?? "unique"
             )
         }
@@ -202,16 +202,16 @@ final class Readiness: Sendable {
     /// One that no member has does not block readiness.
     private func knowsCertificates(_ state: State) -> Bool {
         state.pendingNames == nil || state.areCertificatesKnown
-            || Self.isOver(self.joinTimeout ?? .zero, since: state.bound)
+            || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.bound)
     }
 
     /// Whether the cluster's overrides have been applied, or waiting for them is over.
-    private func knowsDecisions(_ state: State) -> Bool {
+    private func hasClusterState(_ state: State) -> Bool {
         guard let joinTimeout = self.joinTimeout else { return true }
-        return state.isJoined || state.isSilent || Self.isOver(joinTimeout, since: state.bound)
+        return state.isJoined || state.isClusterUnreachable || Self.hasElapsed(joinTimeout, since: state.bound)
     }
 
-    private static func isOver(_ time: Duration, since begin: ContinuousClock.Instant?) -> Bool {
+    private static func hasElapsed(_ time: Duration, since begin: ContinuousClock.Instant?) -> Bool {
         begin.map { .now - $0 > time } ?? false
     }
 
@@ -223,8 +223,8 @@ final class Readiness: Sendable {
         while true {
             let state = self.state.withLockedValue { $0 }
             let canServe = self.proxy.canServe && self.unreadLists()?.isEmpty != false
-            let hasResults = canServe || Self.isOver(Self.firstResultsDeadline, since: state.bound)
-            if hasResults, self.knowsDecisions(state), self.knowsCertificates(state) { return }
+            let hasResults = canServe || Self.hasElapsed(Self.firstResultsDeadline, since: state.bound)
+            if hasResults, self.hasClusterState(state), self.knowsCertificates(state) { return }
             try await Task.sleep(for: .milliseconds(5))
         }
     }
@@ -235,13 +235,13 @@ final class Readiness: Sendable {
     }
 
     /// Records that systemd has been notified of startup.
-    func startTold() {
-        self.state.withLockedValue { $0.isStartTold = true }
+    func startupNotified() {
+        self.state.withLockedValue { $0.isStartupNotified = true }
     }
 
     /// Waits until systemd has been notified of startup, or until shutdown begins.
-    func untilStartToldOrEnding() async {
-        while self.state.withLockedValue({ !$0.isDraining && !$0.isStartTold }) {
+    func untilStartupNotifiedOrShutdown() async {
+        while self.state.withLockedValue({ !$0.isDraining && !$0.isStartupNotified }) {
             guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }
         }
     }

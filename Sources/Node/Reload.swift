@@ -26,13 +26,13 @@ final class ConfigurationReloader: Sendable {
     private let logger: Logger
     private let load: @Sendable () throws(InvalidConfigurationError) -> Configuration
     private let readKeys: @Sendable () throws -> @Sendable () -> Void
-    private let present: NIOLockedValueBox<MergedConfiguration>
+    private let current: NIOLockedValueBox<MergedConfiguration>
     /// The errors of dynamic sources, shared with the reports.
-    private let faults: NIOLockedValueBox<[OriginDiagnostic]>
-    private let unused = NIOLockedValueBox<PendingContainerUpdate?>(nil)
+    private let sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>
+    private let pending = NIOLockedValueBox<PendingContainerUpdate?>(nil)
     /// The reason each source's last change was rejected.
-    private let refusals = NIOLockedValueBox<[FragmentSource: String]>([:])
-    private let line = AsyncSerialQueue()
+    private let rejections = NIOLockedValueBox<[FragmentSource: String]>([:])
+    private let queue = AsyncSerialQueue()
 
     /// Creates a reloader.
     ///
@@ -43,7 +43,7 @@ final class ConfigurationReloader: Sendable {
         discovery: Discovery,
         readiness: Readiness,
         configuration: MergedConfiguration,
-        faults: NIOLockedValueBox<[OriginDiagnostic]>,
+        sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>,
         logger: Logger,
         load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration,
         readKeys: @escaping @Sendable () throws -> @Sendable () -> Void
@@ -54,28 +54,28 @@ final class ConfigurationReloader: Sendable {
         self.logger = logger
         self.load = load
         self.readKeys = readKeys
-        self.present = NIOLockedValueBox(configuration)
-        self.faults = faults
-        self.report(configuration.faults, known: [])
+        self.current = NIOLockedValueBox(configuration)
+        self.sourceErrors = sourceErrors
+        self.report(configuration.sourceErrors, known: [])
     }
 
     /// The active shutdown settings.
-    var drain: Configuration.Drain { self.present.withLockedValue { $0.file.drain } }
+    var drain: Configuration.Drain { self.current.withLockedValue { $0.file.drain } }
 
     /// The active ACME settings.
-    var certificates: ACMESettings? { self.present.withLockedValue { $0.file.certificates } }
+    var certificates: ACMESettings? { self.current.withLockedValue { $0.file.certificates } }
 
     /// The active Docker source, if any.
-    var docker: DockerSource? { self.present.withLockedValue { $0.file.docker } }
+    var docker: DockerSource? { self.current.withLockedValue { $0.file.docker } }
 
     /// The active configuration from the file alone.
-    var file: Configuration { self.present.withLockedValue { $0.file } }
+    var file: Configuration { self.current.withLockedValue { $0.file } }
 
     /// The active configuration, merged with all dynamic sources.
-    var whole: Configuration { self.present.withLockedValue { $0.whole } }
+    var effective: Configuration { self.current.withLockedValue { $0.effective } }
 
     /// All errors of dynamic sources.
-    var allFaults: [FragmentError] { self.present.withLockedValue { $0.faults } }
+    var allSourceErrors: [FragmentError] { self.current.withLockedValue { $0.sourceErrors } }
 
     /// Reloads the configuration.
     ///
@@ -85,17 +85,17 @@ final class ConfigurationReloader: Sendable {
     func run() async -> ReloadOutcome {
         // A reload must not report readiness to systemd before startup has. Wait outside the reload queue, because
         // startup uses that queue too.
-        await self.readiness.untilStartToldOrEnding()
-        let outcome = await self.line.run { await self.runAlone() } ?? .unavailable("too many reloads are waiting")
+        await self.readiness.untilStartupNotifiedOrShutdown()
+        let outcome = await self.queue.run { await self.performReload() } ?? .unavailable("too many reloads are waiting")
         if case .unavailable(let reason) = outcome {
             self.logger.error("reload rejected", metadata: ["reason": "\(reason)"])
         }
         return outcome
     }
 
-    private func runAlone() async -> ReloadOutcome {
+    private func performReload() async -> ReloadOutcome {
         // A reload during shutdown would reopen the listeners.
-        guard !self.readiness.isEnding else { return .unavailable("the node is shutting down") }
+        guard !self.readiness.isShuttingDown else { return .unavailable("the node is shutting down") }
         ServiceManager.reloading()
         // Reopen a rotated access log even if the rest of the reload fails.
         self.proxy.reopenAccessLog()
@@ -109,28 +109,28 @@ final class ConfigurationReloader: Sendable {
                 outcome = .applied
             }
         } catch let bad as InvalidConfigurationError {
-            outcome = .refused(bad.lines)
+            outcome = .rejected(bad.lines)
             self.report(bad.lines)
         } catch {
-            outcome = .refused(["error: \(error)"])
+            outcome = .rejected(["error: \(error)"])
             self.report(["\(error)"])
         }
         // Runs on both success and failure.
-        ValidatedMapCache.shared.forget()
+        ValidatedMapCache.shared.removeAll()
         ServiceManager.ready(status: "the last reload \(outcome.summary)")
         return outcome
     }
 
     /// Resolves the backends of the active configuration and passes them to the data plane.
-    func findBackends() async {
-        let found = await self.discovery.apply(self.present.withLockedValue { $0.whole })
-        await self.proxy.change(Array(found.pools))
+    func resolveBackends() async {
+        let found = await self.discovery.apply(self.current.withLockedValue { $0.effective })
+        await self.proxy.updateBackends(Array(found.pools))
     }
 
     /// Applies newly discovered backend changes to the data plane, after any reload in progress.
-    func changeBackends() async {
+    func applyBackendChanges() async {
         // If the queue is full, the changes are left for the next call.
-        _ = await self.line.run { await self.proxy.change(self.discovery.takeChanges()) }
+        _ = await self.queue.run { await self.proxy.updateBackends(self.discovery.takeChanges()) }
     }
 
     private func report(_ reasons: [String]) {
@@ -145,10 +145,10 @@ final class ConfigurationReloader: Sendable {
     ///
     /// Returns an error if everything except a listener was applied.
     private func apply() async throws -> (any Error)? {
-        let present = self.present.withLockedValue { $0 }
-        let next = try await Self.reader.runIfActive { [load = self.load] in present.with(try load()) }
+        let current = self.current.withLockedValue { $0 }
+        let next = try await Self.reader.runIfActive { [load = self.load] in current.with(try load()) }
         let configuration = next.file
-        let fixed = Self.fixedKeys(from: present.file, to: configuration)
+        let fixed = Self.keysRequiringRestart(from: current.file, to: configuration)
         guard fixed.isEmpty else {
             throw InvalidConfigurationError(fixed.map { "error: \($0): cannot change in a running node; restart it" })
         }
@@ -167,28 +167,28 @@ final class ConfigurationReloader: Sendable {
     private func serve(_ next: MergedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
         var failure: (any Error)?
         do {
-            try await self.proxy.reload(await self.discovery.apply(next.whole), cause: cause)
+            try await self.proxy.reload(await self.discovery.apply(next.effective), cause: cause)
         } catch let incomplete as IncompleteReload {
             failure = incomplete.reason
         } catch {
             // The previous pools stay in use, so point discovery back at them.
-            await self.findBackends()
+            await self.resolveBackends()
             throw error
         }
-        self.keep(next)
+        self.commit(next)
         return failure
     }
 
-    private func keep(_ next: MergedConfiguration) {
-        let known = self.present.withLockedValue { present in
-            defer { present = next }
-            return present.faults
+    private func commit(_ next: MergedConfiguration) {
+        let known = self.current.withLockedValue { current in
+            defer { current = next }
+            return current.sourceErrors
         }
-        if next.faults != known { self.report(next.faults, known: Set(known)) }
+        if next.sourceErrors != known { self.report(next.sourceErrors, known: Set(known)) }
     }
 
     /// Returns the changed keys that require a restart.
-    static func fixedKeys(from old: Configuration, to new: Configuration) -> [String] {
+    static func keysRequiringRestart(from old: Configuration, to new: Configuration) -> [String] {
         var keys: [String] = []
         if old.node != new.node { keys.append("node") }
         if old.cluster != new.cluster { keys.append("cluster") }
@@ -211,79 +211,79 @@ private struct PendingContainerUpdate {
 
 extension ConfigurationReloader {
     /// Replaces the configuration from containers without reading the file.
-    func use(_ containers: SourceState, of source: DockerSource) async {
-        await self.readiness.untilStartToldOrEnding()
-        while await self.line.run({ await self.useAlone(containers, of: source) }) == nil {
+    func update(_ containers: SourceState, of source: DockerSource) async {
+        await self.readiness.untilStartupNotifiedOrShutdown()
+        while await self.queue.run({ await self.performUpdate(containers, of: source) }) == nil {
             // The queue is full.
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
     }
 
     /// Retries a failed container update, since a referenced file may have been missing only briefly.
-    func useAgain() async {
-        guard self.unused.withLockedValue({ $0 }) != nil else { return }
-        _ = await self.line.run {
-            guard let unused = self.unused.withLockedValue({ $0 }) else { return }
-            await self.useAlone(unused.state, of: unused.source)
+    func retryPendingUpdate() async {
+        guard self.pending.withLockedValue({ $0 }) != nil else { return }
+        _ = await self.queue.run {
+            guard let pending = self.pending.withLockedValue({ $0 }) else { return }
+            await self.performUpdate(pending.state, of: pending.source)
         }
     }
 
     /// Replaces the configuration from Ingresses.
     ///
     /// Returns false if the update must be retried.
-    func use(ingresses: SourceState) async -> Bool {
-        await self.readiness.untilStartToldOrEnding()
-        return await self.line.run { await self.useAlone(.kubernetes) { $0.with(ingresses: ingresses) } } ?? false
+    func update(ingresses: SourceState) async -> Bool {
+        await self.readiness.untilStartupNotifiedOrShutdown()
+        return await self.queue.run { await self.performUpdate(.kubernetes) { $0.with(ingresses: ingresses) } } ?? false
     }
 
-    private func useAlone(_ containers: SourceState, of source: DockerSource) async {
-        let isUsed = await self.useAlone(.docker) { $0.with(containers, of: source) }
-        self.unused.withLockedValue { $0 = isUsed ? nil : PendingContainerUpdate(state: containers, source: source) }
+    private func performUpdate(_ containers: SourceState, of source: DockerSource) async {
+        let isUsed = await self.performUpdate(.docker) { $0.with(containers, of: source) }
+        self.pending.withLockedValue { $0 = isUsed ? nil : PendingContainerUpdate(state: containers, source: source) }
     }
 
     /// Applies a change from one source.
     ///
     /// If it is rejected, logs the reason and returns false.
-    private func useAlone(
+    private func performUpdate(
         _ source: FragmentSource,
         _ change: @escaping @Sendable (MergedConfiguration) -> MergedConfiguration
     ) async -> Bool {
-        guard !self.readiness.isEnding else { return true }
-        let present = self.present.withLockedValue { $0 }
+        guard !self.readiness.isShuttingDown else { return true }
+        let current = self.current.withLockedValue { $0 }
         do {
-            let next = try await Self.reader.runIfActive { change(present) }
-            if next.hasOnlyOtherBackends(than: present) {
-                self.keep(next)
-                if next.whole.pools != present.whole.pools { await self.findBackends() }
+            let next = try await Self.reader.runIfActive { change(current) }
+            if next.hasOnlyDifferentBackends(than: current) {
+                self.commit(next)
+                if next.effective.pools != current.effective.pools { await self.resolveBackends() }
             } else {
                 let failure = try await self.serve(next, cause: .source)
                 if let failure { self.logger.error("a listener is not open", metadata: ["reason": "\(failure)"]) }
             }
-            self.refusals.withLockedValue { $0[source] = nil }
+            self.rejections.withLockedValue { $0[source] = nil }
             return true
         } catch {
-            guard self.refusals.withLockedValue({ $0.updateValue("\(error)", forKey: source) }) != "\(error)" else {
+            guard self.rejections.withLockedValue({ $0.updateValue("\(error)", forKey: source) }) != "\(error)" else {
                 return false
             }
             self.logger.error(
-                "changes of \(source.objects) are not applied; will try again",
+                "changes of \(source.objectNoun) are not applied; will try again",
                 metadata: ["reason": "\(error)"]
             )
             return false
         }
     }
 
-    private func report(_ faults: [FragmentError], known: Set<FragmentError>) {
-        self.faults.withLockedValue { $0 = faults.prefix(Self.loggedMax).map { OriginDiagnostic($0) } }
-        for fault in faults.filter({ !known.contains($0) }).prefix(Self.loggedMax) {
-            self.logger.log(level: fault.isWarning ? .warning : .error, "\(fault)")
+    private func report(_ sourceErrors: [FragmentError], known: Set<FragmentError>) {
+        self.sourceErrors.withLockedValue { $0 = sourceErrors.prefix(Self.loggedMax).map { OriginDiagnostic($0) } }
+        for failure in sourceErrors.filter({ !known.contains($0) }).prefix(Self.loggedMax) {
+            self.logger.log(level: failure.isWarning ? .warning : .error, "\(failure)")
         }
     }
 }
 
 extension OriginDiagnostic {
-    fileprivate init(_ fault: FragmentError) {
-        let place = fault.path.isEmpty ? "" : "\(fault.path): "
-        self.init(origin: fault.origin, level: fault.isWarning ? "warning" : "error", text: place + fault.message)
+    fileprivate init(_ failure: FragmentError) {
+        let location = failure.path.isEmpty ? "" : "\(failure.path): "
+        self.init(origin: failure.origin, level: failure.isWarning ? "warning" : "error", text: location + failure.message)
     }
 }

@@ -8,13 +8,13 @@ import NIOPosix
 /// The node has no event loops yet at the first request, and reading thousands of objects must not stall its other
 /// work.
 final class ConfigurationSourceClient: Sendable {
-    private let authorities: String?
+    private let caFile: String?
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// Nil until the CA file has been loaded.
     private let client = NIOLockedValueBox<HTTPClient?>(nil)
 
     /// Creates a client that trusts the CAs in a PEM file, or the system's CAs if nil.
-    init(trusting authorities: String?) { self.authorities = authorities }
+    init(trusting caFile: String?) { self.caFile = caFile }
 
     deinit { Task { [group] in try? await group.shutdownGracefully() } }
 
@@ -22,7 +22,7 @@ final class ConfigurationSourceClient: Sendable {
         let client: HTTPClient
         do {
             client = try self.client.withLockedValue { known in
-                let client = try known ?? HTTPClient(trusting: self.authorities, eventLoop: self.group.next())
+                let client = try known ?? HTTPClient(trusting: self.caFile, eventLoop: self.group.next())
                 known = client
                 return client
             }

@@ -11,14 +11,14 @@ extension ProxyServer {
     /// The cost depends only on these pools' size. Must not be called during a reload.
     ///
     /// - Parameter pools: The updated pools. Any that differ in more than their backends are ignored.
-    package func change(_ pools: [Pool]) async {
+    package func updateBackends(_ pools: [Pool]) async {
         let changed = self.state.withLockedValue { state in
-            state.isShutDown ? [] : pools.compactMap { pool in state.change(pool).map { (supervisor: $0, pool: pool) } }
+            state.isShutDown ? [] : pools.compactMap { pool in state.updateBackends(pool).map { (supervisor: $0, pool: pool) } }
         }
         guard !changed.isEmpty else { return }
         // The control loop runs until the node has ended.
         try? await self.controlLoop.submit {
-            self.maker.post.together {
+            self.supervisorFactory.publisher.batch {
                 for (supervisor, pool) in changed { self.cluster.change(supervisor, to: pool.backends) }
             }
         }.get()

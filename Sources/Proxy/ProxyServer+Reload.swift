@@ -47,37 +47,37 @@ extension ProxyServer {
     package func reload(_ configuration: Configuration, cause: ReloadCause = .file) async throws {
         // At startup, wait until the bound sockets are accepting, which takes seconds at most.
         while !self.state.withLockedValue({ $0.isOpen }) { try await Task.sleep(for: .milliseconds(10)) }
-        let (former, listeners) = self.state.withLockedValue {
+        let (previous, listeners) = self.state.withLockedValue {
             (PreviousPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
         }
-        var concerned = configuration
-        concerned.pools = ChunkedList(former.indices.map { configuration.pools[$0] })
-        let keys = try self.stickyKeys(concerned)
-        let secured = try self.readCertificates(for: concerned, former: former)
+        var affected = configuration
+        affected.pools = ChunkedList(previous.indices.map { configuration.pools[$0] })
+        let keys = try self.stickyKeys(affected)
+        let secured = try self.readCertificates(for: affected, previous: previous)
         let quicKeys = try self.quic.readKeys(for: configuration)
         let collector = try self.collector(of: configuration)
         let plan = try self.plan(configuration, listeners: listeners, cause: cause)
-        let supervisors = try await self.supervisors(for: concerned, keys: keys, secured: secured, former: former)
-        let patch = ListPatch(count: configuration.pools.count, indices: former.indices, elements: supervisors)
-        let changes = zip(supervisors, concerned.pools).compactMap { supervisor, pool in
-            former.pool(of: supervisor).flatMap { $0 == pool ? nil : BackendListChange(supervisor, from: $0, to: pool) }
+        let supervisors = try await self.supervisors(for: affected, keys: keys, secured: secured, previous: previous)
+        let patch = ListPatch(count: configuration.pools.count, indices: previous.indices, elements: supervisors)
+        let changes = zip(supervisors, affected.pools).compactMap { supervisor, pool in
+            previous.pool(of: supervisor).flatMap { $0 == pool ? nil : BackendListChange(supervisor, from: $0, to: pool) }
         }
-        let new = supervisors.filter { former.pool(of: $0) == nil }
-        let replaced = former.supervisors(except: supervisors)
+        let new = supervisors.filter { previous.pool(of: $0) == nil }
+        let replaced = previous.supervisors(except: supervisors)
         // From here on, the configuration can no longer be rejected.
-        self.spans.use(collector)
-        self.quic.use(quicKeys)
+        self.spans.setCollector(collector)
+        self.quic.setKeys(quicKeys)
         let renewed = secured.compactMap(\.renewal).filter { $0.tls.apply($0.files) }.map(\.tls)
         try await self.controlLoop.submit {
             for supervisor in new {
                 // This node checks the backends itself until other members report their results.
-                if !supervisor.shared.canServe { supervisor.checkingMembers = [self.maker.surroundings.nodeName] }
+                if !supervisor.shared.canServe { supervisor.checkingMembers = [self.supervisorFactory.environment.nodeName] }
                 supervisor.start()
             }
-            for change in changes where change.isChecked { self.cluster.change(change.supervisor, to: change.between) }
+            for change in changes where change.hasHealthCheck { self.cluster.change(change.supervisor, to: change.transitionalBackends) }
         }.get()
         if cause == .file {
-            await self.awaitFirstResults { new.allSatisfy(\.shared.canServe) && changes.allSatisfy(\.canServe) }
+            await self.awaitFirstHealthChecks { new.allSatisfy(\.shared.canServe) && changes.allSatisfy(\.canServe) }
         }
         let pools = patch.map(\.shared)
         let snapshots = try await self.controlLoop.submit {
@@ -98,7 +98,7 @@ extension ProxyServer {
             state.serve(configuration, by: patch)
             state.listeners = plan.kept
         }
-        self.maps.keep(configuration)
+        self.maps.removeUnusedFiles(configuration)
         for listener in plan.kept { listener.slots.apply(listener.configured) }
         await self.changeQUIC(adding: plan.quic)
         let failure = await self.open(plan.fresh)
@@ -121,7 +121,7 @@ extension ProxyServer {
                 continue
             }
             do {
-                await self.keep(try await self.open(bound))
+                await self.register(try await self.open(bound))
             } catch {
                 failure = failure ?? error
             }
@@ -130,15 +130,15 @@ extension ProxyServer {
     }
 
     /// Waits briefly for the first health checks of new pools, which would otherwise respond with 503.
-    private func awaitFirstResults(_ areThere: () -> Bool) async {
-        let end = ContinuousClock.now + Self.firstResultsPatience
-        while !areThere(), .now < end {
+    private func awaitFirstHealthChecks(_ isReady: () -> Bool) async {
+        let end = ContinuousClock.now + Self.firstHealthCheckTimeout
+        while !isReady(), .now < end {
             guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return }
         }
     }
 
     /// The same limit as at startup.
-    private static let firstResultsPatience = Duration.seconds(10)
+    private static let firstHealthCheckTimeout = Duration.seconds(10)
 
     private struct ListenerPlan: Sendable {
         /// Listeners that stay open, under their new names.
@@ -153,16 +153,16 @@ extension ProxyServer {
     }
 
     /// Loads the maps, OIDC keys and ban exemptions that listener settings depend on.
-    func readForListeners(_ configuration: Configuration) throws {
+    func loadListenerResources(_ configuration: Configuration) throws {
         try self.maps.read(configuration)
-        try self.signIns.readKeys(for: configuration)
-        self.neverBanned.withLockedValue { $0 = configuration.neverBanned }
+        try self.oidcSessions.readKeys(for: configuration)
+        self.neverBanned.withLockedValue { $0 = configuration.banExemptions }
     }
 
     private func plan(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause) throws
         -> ListenerPlan
     {
-        try self.readForListeners(configuration)
+        try self.loadListenerResources(configuration)
         var plan = ListenerPlan()
         plan.removed = listeners
         do {
@@ -172,9 +172,9 @@ extension ProxyServer {
                 plan.removed.removeAll { $0.isListening(for: listener, isPassed: isPassed) }
                 return kept
             }
-            let leaving = RetiringSockets(of: plan.removed)
+            let retiring = RetiringSockets(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
-                if kept.isEmpty { plan.fresh += try self.bind(listener, beside: leaving) }
+                if kept.isEmpty { plan.fresh += try self.bind(listener, beside: retiring) }
                 if let first = kept.first, !first.configured.http3 {
                     plan.quic[listener.name] = try self.bindQUIC(
                         for: listener,
@@ -187,14 +187,14 @@ extension ProxyServer {
                     cause == .source && previous?.configured == listener.tls
                     ? previous : try listener.tls.map { try ListenerTLS($0, issued: self.issued, previous: previous) }
                 for var open in kept {
-                    let host = Endpoint(open.address).hostField
+                    let host = Endpoint(open.address).hostHeader
                     let settings = try ListenerSettings(
                         listener,
                         fallbackHost: host,
                         tls: tls,
                         limits: self.limits(open.slots),
                         loopIdentity: self.loopIdentity,
-                        former: cause == .source ? open.routes : nil
+                        previous: cause == .source ? open.routes : nil
                     )
                     plan.settings[open.name] = settings
                     (open.tls, open.routes) = (tls, settings.routes)
@@ -213,7 +213,7 @@ extension ProxyServer {
     /// The backend TLS files that a reload read for one pool; empty for a plaintext pool.
     private struct LoadedPoolTLS: Sendable {
         /// The TLS settings of a pool that is new or changed.
-        var made: BackendTLS?
+        var created: BackendTLS?
         /// The TLS settings of an unchanged pool, and the current contents of its files.
         var renewal: (tls: BackendTLS, files: BackendTLS.Snapshot)?
     }
@@ -221,12 +221,12 @@ extension ProxyServer {
     /// Reads all pools' certificates without applying them.
     ///
     /// This runs off the control loop, which file I/O would block.
-    private func readCertificates(for configuration: Configuration, former: PreviousPools) throws -> [LoadedPoolTLS] {
+    private func readCertificates(for configuration: Configuration, previous: PreviousPools) throws -> [LoadedPoolTLS] {
         try configuration.pools.map { pool in
-            guard let present = former.supervisor(for: pool)?.shared else {
-                return LoadedPoolTLS(made: try BackendTLS.made(for: pool, logger: self.logger))
+            guard let current = previous.supervisor(for: pool)?.shared else {
+                return LoadedPoolTLS(created: try BackendTLS.make(for: pool, logger: self.logger))
             }
-            return LoadedPoolTLS(renewal: try present.tls.map { ($0, try $0.read()) })
+            return LoadedPoolTLS(renewal: try current.tls.map { ($0, try $0.read()) })
         }
     }
 
@@ -235,23 +235,23 @@ extension ProxyServer {
         for configuration: Configuration,
         keys: [String: KeyRing],
         secured: [LoadedPoolTLS],
-        former: PreviousPools
+        previous: PreviousPools
     ) async throws -> [PoolSupervisor] {
-        let maker = self.maker
+        let maker = self.supervisorFactory
         let seeds = self.state.withLockedValue { state in configuration.pools.map { _ in state.random.next() } }
-        let present = configuration.pools.map { former.supervisor(for: $0) }
+        let current = configuration.pools.map { previous.supervisor(for: $0) }
         return try await self.controlLoop.submit {
             configuration.pools.indices.map { index in
-                let (pool, same) = (configuration.pools[index], present[index])
+                let (pool, same) = (configuration.pools[index], current[index])
                 let ring = keys[pool.name]
                 if let same, same.shared.stickyKeys == ring { return same }
-                let used = same == nil ? secured[index].made : same?.shared.tls
+                let used = same == nil ? secured[index].created : same?.shared.tls
                 return maker.make(
                     pool,
                     tls: used,
                     seed: seeds[index],
                     stickyKeys: ring,
-                    previous: former[pool.name]?.supervisor
+                    previous: previous[pool.name]?.supervisor
                 )
             }
         }.get()

@@ -20,7 +20,7 @@ package final class ProxyServer: Sendable {
     let workers: [Worker]
     let controlLoop: any EventLoop
     let logger: Logger
-    let maker: PoolSupervisorFactory
+    let supervisorFactory: PoolSupervisorFactory
     /// The sockets that systemd passed.
     let inherited: [InheritedSocket]
     /// The inherited sockets that can serve HTTP/3, by name.
@@ -35,15 +35,15 @@ package final class ProxyServer: Sendable {
     /// How many connections each client has, for all limits on that; they outlive a reload as well.
     let clientCounts = ClientConnectionCounts()
     package let bans: BanTable
-    package let signIns: OIDCSessionRegistry
+    package let oidcSessions: OIDCSessionRegistry
     /// The addresses exempt from bans in the configuration being compiled.
     let neverBanned = NIOLockedValueBox<[AddressRange]>([])
     /// Limit rejections that have not been logged yet.
-    let refused = NIOLockedValueBox(RejectedClientLog())
+    let rejectedClients = NIOLockedValueBox(RejectedClientLog())
     /// Limits certificate expiry warnings to one a day.
-    let expiries = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
+    let expiryWarnings = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
     /// The cache of checked passwords and tokens; it outlives a reload, too.
-    let findings = AuthResultCache()
+    let authCache = AuthResultCache()
     /// The lookup tables configured as `maps`.
     let maps = MapLoader()
     /// The certificates obtained through ACME.
@@ -57,7 +57,7 @@ package final class ProxyServer: Sendable {
     /// The limit on all client connections.
     let clients: SlotCounter
     /// The inputs of the connection limit.
-    let room: NIOLockedValueBox<Capacity>
+    let capacity: NIOLockedValueBox<Capacity>
     let stickyKeys: StickyKeyLoader
     let accessLogs: NIOLockedValueBox<AccessLogs>
     /// The access log's loss counters, accumulated across reloads.
@@ -73,7 +73,7 @@ package final class ProxyServer: Sendable {
         private var describedListeners: [ListenerReport]?
         /// One per pool, in configuration order.
         private(set) var supervisors: [PoolSupervisor]
-        private var judgedPools: [SharedPool]?
+        private var cachedReadinessPools: [SharedPool]?
         private(set) var poolIndices: [String: Int]
         var listeners: [OpenListener] = []
         /// Sockets that are bound but not yet accepting.
@@ -98,20 +98,20 @@ package final class ProxyServer: Sendable {
             for (index, supervisor) in patch.changes { self.poolIndices[supervisor.shared.settings.name] = index }
             patch.apply(to: &self.supervisors)
             (self.configuration, self.describedListeners) = (configuration, nil)
-            if (displaced + patch.changes.map(\.element.shared)).contains(where: Self.isJudged) {
-                self.judgedPools = nil
+            if (displaced + patch.changes.map(\.element.shared)).contains(where: Self.affectsReadiness) {
+                self.cachedReadinessPools = nil
             }
         }
 
-        private static func isJudged(_ pool: SharedPool) -> Bool {
+        private static func affectsReadiness(_ pool: SharedPool) -> Bool {
             pool.pool.healthCheck != nil || pool.settings.isCritical
         }
 
         /// Stores a pool's new backends and returns its supervisor.
         ///
         /// Returns nil unless only the backends differ.
-        mutating func change(_ pool: Pool) -> PoolSupervisor? {
-            guard let index = self.poolIndices[pool.name], pool.isSame(as: self.configuration.pools[index]),
+        mutating func updateBackends(_ pool: Pool) -> PoolSupervisor? {
+            guard let index = self.poolIndices[pool.name], pool.hasSameSettings(as: self.configuration.pools[index]),
                 pool != self.configuration.pools[index]
             else { return nil }
             self.configuration.pools[index] = pool
@@ -123,9 +123,9 @@ package final class ProxyServer: Sendable {
         /// Returns the health-checked and critical pools.
         ///
         /// Cached because readiness is polled ten times a second.
-        mutating func poolsOfReadiness() -> [SharedPool] {
-            let pools = self.judgedPools ?? self.pools.filter(Self.isJudged)
-            self.judgedPools = pools
+        mutating func readinessPools() -> [SharedPool] {
+            let pools = self.cachedReadinessPools ?? self.pools.filter(Self.affectsReadiness)
+            self.cachedReadinessPools = pools
             return pools
         }
 
@@ -182,24 +182,24 @@ package final class ProxyServer: Sendable {
         (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanTable(node: nodeName))
         (self.inherited, self.inheritedQUIC, self.quic) = (inherited, QUICSockets.all(of: inherited), quic)
         (self.controlLoop, self.logger) = (controlLoop, logger)
-        self.signIns = OIDCSessionRegistry(keys: quic.source, eventLoop: controlLoop, logger: logger)
+        self.oidcSessions = OIDCSessionRegistry(keys: quic.source, eventLoop: controlLoop, logger: logger)
         var (random, counts) = (FastGenerator(seed: seed), LogLossCounters())
         let accessLog = AccessLog(configuration.log, counts: counts)
         self.accessLogCounts = counts
-        self.accessLogs = NIOLockedValueBox(AccessLogs(present: accessLog))
-        let answers = ErrorResponseWriter(nodeName: nodeName)
+        self.accessLogs = NIOLockedValueBox(AccessLogs(current: accessLog))
+        let errorResponses = ErrorResponseWriter(nodeName: nodeName)
         // Do the throwing work first, while nothing is running that would need to be stopped.
         let keys = try stickyKeys(configuration)
-        let secured = try configuration.pools.map { try BackendTLS.made(for: $0, logger: logger) }
+        let secured = try configuration.pools.map { try BackendTLS.make(for: $0, logger: logger) }
         self.spans = SpanExporter(logger: logger)
-        self.spans.use(try Self.collector(of: configuration, for: nodeName, version: version, on: controlLoop))
-        let workers = try loops.workers(accessLog, answers, &random)
+        self.spans.setCollector(try Self.collector(of: configuration, for: nodeName, version: version, on: controlLoop))
+        let workers = try loops.workers(accessLog, errorResponses, &random)
         self.workers = workers
-        let maker = PoolSupervisorFactory(
+        let supervisorFactory = PoolSupervisorFactory(
             workers: workers,
-            post: SnapshotPublisher(to: workers),
+            publisher: SnapshotPublisher(to: workers),
             controlLoop: controlLoop,
-            surroundings: PoolEnvironment(
+            environment: PoolEnvironment(
                 nodeName: nodeName,
                 zone: configuration.node.zone,
                 isClustered: configuration.cluster != nil,
@@ -208,7 +208,7 @@ package final class ProxyServer: Sendable {
             ),
             logger: logger
         )
-        self.maker = maker
+        self.supervisorFactory = supervisorFactory
         self.cluster = ClusterBridge(
             gossipInterval: configuration.cluster?.gossipInterval ?? .milliseconds(100),
             buckets: self.buckets,
@@ -216,17 +216,17 @@ package final class ProxyServer: Sendable {
             logger: logger
         )
         let supervisors = zip(configuration.pools, secured).map { pool, tls in
-            maker.make(pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
+            supervisorFactory.make(pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
         }
         self.requests = configuration.node.maxRequests.map { SlotCounter(limit: $0) }
-        let room = Self.room(configuration.node, loops: workers.count)
-        self.room = NIOLockedValueBox(room)
-        let clients = SlotCounter(limit: room.ceiling.value)
+        let capacity = Self.initialCapacity(configuration.node, loops: workers.count)
+        self.capacity = NIOLockedValueBox(capacity)
+        let clients = SlotCounter(limit: capacity.ceiling.value)
         self.clients = clients
         for worker in workers {
             worker.clients.slots = clients
             worker.spans.exporter = self.spans
-            worker.meet(workers)
+            worker.setPeers(workers)
             worker.apply(ListPatch(all: supervisors.map(\.shared)), snapshots: supervisors.snapshots)
         }
         self.state = NIOLockedValueBox(State(configuration: configuration, supervisors: supervisors, random: random))
@@ -242,8 +242,8 @@ package final class ProxyServer: Sendable {
     package func bindListeners() async throws {
         do {
             let configuration = self.state.withLockedValue { $0.configuration }
-            try self.readForListeners(configuration)
-            self.quic.use(try self.quic.readKeys(for: configuration))
+            try self.loadListenerResources(configuration)
+            self.quic.setKeys(try self.quic.readKeys(for: configuration))
             for listener in configuration.listeners {
                 let bound = try self.bind(listener)
                 self.state.withLockedValue { $0.bound += bound }
@@ -259,7 +259,7 @@ package final class ProxyServer: Sendable {
         // The control loop runs until the node has ended.
         try? await self.controlLoop.submit {
             for supervisor in supervisors { supervisor.start() }
-            if self.maker.surroundings.isClustered { self.cluster.start(on: self.controlLoop) }
+            if self.supervisorFactory.environment.isClustered { self.cluster.start(on: self.controlLoop) }
         }.get()
     }
 
@@ -269,7 +269,7 @@ package final class ProxyServer: Sendable {
     package func beginAccepting() async throws {
         while let bound = self.state.withLockedValue({ $0.takeBound() }) {
             do {
-                await self.keep(try await self.open(bound))
+                await self.register(try await self.open(bound))
             } catch {
                 self.state.withLockedValue { $0.opening = nil }
                 await self.stopAccepting()
@@ -279,7 +279,7 @@ package final class ProxyServer: Sendable {
     }
 
     /// Records a newly opened listener, or closes it if shutdown has started.
-    func keep(_ open: OpenListener) async {
+    func register(_ open: OpenListener) async {
         let isClosing = self.state.withLockedValue { state in
             state.opening = nil
             if !state.isClosing { state.listeners.append(open) }
@@ -355,7 +355,7 @@ package final class ProxyServer: Sendable {
             var exchanges = 0
             for worker in self.workers {
                 let counts = try? await worker.eventLoop.submit {
-                    worker.closeQuietConnections(quiet: Self.quiet, now: NIODeadline.now().uptimeNanoseconds)
+                    worker.closeIdleClients(idleFor: Self.drainIdleTime, now: NIODeadline.now().uptimeNanoseconds)
                     return (worker.clientCount, worker.exchangeCount)
                 }.get()
                 connections += counts?.0 ?? 0
@@ -367,7 +367,7 @@ package final class ProxyServer: Sendable {
     }
 
     /// Nanoseconds of inactivity after which a draining connection is closed.
-    private static let quiet: UInt64 = 1_000_000_000
+    private static let drainIdleTime: UInt64 = 1_000_000_000
 
     /// Closes everything and flushes the access log.
     ///

@@ -9,13 +9,13 @@ package enum BundleDistributionTree {
     ///   - origin: The node that started the rollout, or nil if it is gone.
     ///   - participants: The live nodes that need the bundle.
     /// - Returns: The ancestors, which are empty for the root.
-    package static func sources(for name: String, origin: String?, takers: [String]) -> [String] {
+    package static func sources(for name: String, origin: String?, participants: [String]) -> [String] {
         let root = [origin].compactMap(\.self)
-        let nodes = root + Set(takers + [name]).subtracting(root).sorted()
-        var (place, sources) = (nodes.firstIndex(of: name) ?? 0, [String]())
-        while place > 0 {
-            place = (place - 1) / 2
-            sources.append(nodes[place])
+        let nodes = root + Set(participants + [name]).subtracting(root).sorted()
+        var (index, sources) = (nodes.firstIndex(of: name) ?? 0, [String]())
+        while index > 0 {
+            index = (index - 1) / 2
+            sources.append(nodes[index])
         }
         return sources
     }

@@ -7,7 +7,7 @@ import Statistics
 struct CanaryAnalysis {
     /// A category of bad requests whose rate must not rise significantly.
     private struct Signal {
-        let words: String
+        let label: String
         /// The tolerated absolute increase of the rate.
         let margin: Double
         /// Whether the signal can only be evaluated against control traffic.
@@ -19,14 +19,14 @@ struct CanaryAnalysis {
     ///
     /// The next constant limits consecutive slices with backends down or a node unhealthy.
     private static let slicesMin = 4
-    private static let troubleMax = 3
+    private static let unhealthySlicesMax = 3
     /// Thresholds in standard deviations above the limit.
     ///
     /// `worse` fails the canary during observation, and `worseAtLast` once time has run out. Above `doubtful`,
     /// observation continues.
     private static let deviations = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
 
-    let watched: Set<String>
+    let canaries: Set<String>
     /// The length of a slice in milliseconds.
     private let sliceTime: UInt64
     private var sliceEnd: UInt64
@@ -43,8 +43,8 @@ struct CanaryAnalysis {
     private var trouble: (slices: Int, text: String) = (0, "")
 
     /// Starts an analysis from the statuses of the canary and control nodes.
-    init(watching watched: Set<String>, _ standings: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
-        (self.watched, last) = (watched, standings)
+    init(watching canaries: Set<String>, _ statuses: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
+        (self.canaries, last) = (canaries, statuses)
         sliceTime = min(max(time / 20, 1_000), 5_000)
         sliceEnd = now + sliceTime
     }
@@ -52,33 +52,33 @@ struct CanaryAnalysis {
     /// Adds the outcomes since the last call.
     ///
     /// Returns the name of a canary that has restarted, if any.
-    mutating func add(_ standings: [String: RolloutNodeStatus], now: UInt64) -> String? {
-        for (name, standing) in standings {
-            guard let former = last.updateValue(standing, forKey: name) else { continue }
-            guard former.life == standing.life else { if watched.contains(name) { return name } else { continue } }
-            let added = standing.now.outcomes - former.now.outcomes
-            if watched.contains(name) {
+    mutating func add(_ statuses: [String: RolloutNodeStatus], now: UInt64) -> String? {
+        for (name, status) in statuses {
+            guard let former = last.updateValue(status, forKey: name) else { continue }
+            guard former.processNonce == status.processNonce else { if canaries.contains(name) { return name } else { continue } }
+            let added = status.current.outcomes - former.current.outcomes
+            if canaries.contains(name) {
                 slices[slices.count - 1] = slices[slices.count - 1] + added
                 total = total + added
             } else {
-                others[standing.host] = others[standing.host, default: RequestOutcomes()] + added
+                others[status.host] = others[status.host, default: RequestOutcomes()] + added
             }
         }
         hasNewSlice = now >= sliceEnd
         guard hasNewSlice else { return nil }
         slices.append(RequestOutcomes())
         sliceEnd = now + sliceTime
-        trouble = presentTrouble.map { (trouble.slices + 1, $0) } ?? (0, "")
+        trouble = currentHealthProblem.map { (trouble.slices + 1, $0) } ?? (0, "")
         return nil
     }
 
-    private var presentTrouble: String? {
-        let elsewhere = last.filter { !watched.contains($0.key) }.map(\.value.now.backendsDown).max() ?? 0
-        for (name, node) in last.sorted(by: { $0.key < $1.key }) where watched.contains(name) {
-            if node.before.isWell, !node.now.isWell { return "\(name) is not ready any more" }
-            if node.now.backendsDown > max(elsewhere, node.before.backendsDown) {
+    private var currentHealthProblem: String? {
+        let elsewhere = last.filter { !canaries.contains($0.key) }.map(\.value.current.backendsDown).max() ?? 0
+        for (name, node) in last.sorted(by: { $0.key < $1.key }) where canaries.contains(name) {
+            if node.baseline.isHealthy, !node.current.isHealthy { return "\(name) is not ready any more" }
+            if node.current.backendsDown > max(elsewhere, node.baseline.backendsDown) {
                 return
-                    "backends down at \(name): \(node.now.backendsDown), before \(node.before.backendsDown), on other hosts \(elsewhere)"
+                    "backends down at \(name): \(node.current.backendsDown), before \(node.baseline.backendsDown), on other hosts \(elsewhere)"
             }
         }
         return nil
@@ -88,14 +88,14 @@ struct CanaryAnalysis {
     ///
     /// `isDue` means that the observation time has elapsed, so fewer slices must suffice. `isLast` means that it cannot
     /// be extended.
-    func judge(isDue: Bool, isLast: Bool) -> (findings: [String], isInDoubt: Bool) {
-        if trouble.slices >= Self.troubleMax { return ([trouble.text], false) }
+    func evaluate(isDue: Bool, isLast: Bool) -> (findings: [String], isInDoubt: Bool) {
+        if trouble.slices >= Self.unhealthySlicesMax { return ([trouble.text], false) }
         guard slices.count > Self.slicesMin || isDue else { return ([], true) }
         let before = (own: sum(ofWatched: true), others: sum(ofWatched: false))
         let now = (own: total, others: others.values.reduce(RequestOutcomes(), +))
         let signals: [Signal] = [
-            Signal(words: "failed", margin: 0.005, needsControl: false) { $0.failures },
-            Signal(words: "were refused", margin: 0.02, needsControl: true) { $0.refusals },
+            Signal(label: "failed", margin: 0.005, needsControl: false) { $0.failures },
+            Signal(label: "were refused", margin: 0.02, needsControl: true) { $0.rejections },
             Self.slowness(among: [before.own, now.others]),
         ]
         let deviations = signals.map { deviation(by: $0, before: before, others: now.others) }
@@ -104,7 +104,7 @@ struct CanaryAnalysis {
             func share(_ all: RequestOutcomes) -> String {
                 all.requests == 0 ? "no requests" : Self.percent(Self.share(signal, all))
             }
-            return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.words), \(share(now.own)); "
+            return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.label), \(share(now.own)); "
                 + "on other hosts \(share(now.others)), and before \(share(before.own))"
         }
         let reasons = now.own.reasons.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
@@ -120,22 +120,22 @@ struct CanaryAnalysis {
                 "\(now.own.requests) requests received; its previous share of traffic predicts \(Int(min(expected, 1e15)))"
             )
         }
-        return (found, presentTrouble != nil || deviations.contains { $0 > Self.deviations.doubtful })
+        return (found, currentHealthProblem != nil || deviations.contains { $0 > Self.deviations.doubtful })
     }
 
     private func sum(ofWatched isWatched: Bool) -> RequestOutcomes {
-        last.filter { watched.contains($0.key) == isWatched }.reduce(RequestOutcomes()) { $0 + $1.value.before.outcomes }
+        last.filter { canaries.contains($0.key) == isWatched }.reduce(RequestOutcomes()) { $0 + $1.value.baseline.outcomes }
     }
 
     /// The number of standard deviations by which the canaries exceed a signal's limit.
     private func deviation(by signal: Signal, before: (own: RequestOutcomes, others: RequestOutcomes), others: RequestOutcomes) -> Double {
         let control = before.own.requests + others.requests
         guard control >= 50 || !signal.needsControl, signal.count(total) >= 3 else { return -.infinity }
-        let own = Self.certainShare(signal, before.own)
-        let usualGap = max(0, own - Self.share(signal, before.others))
-        let worstHost = self.others.values.map { Self.certainShare(signal, $0) }.max() ?? 0
-        let usual = min(1, max(own, Self.share(signal, others) + usualGap, worstHost))
-        let limit = usual * 1.25 + signal.margin + 2 * (usual * (1 - usual) / Double(max(1, control))).squareRoot()
+        let own = Self.conservativeShare(signal, before.own)
+        let baselineGap = max(0, own - Self.share(signal, before.others))
+        let worstHost = self.others.values.map { Self.conservativeShare(signal, $0) }.max() ?? 0
+        let baseline = min(1, max(own, Self.share(signal, others) + baselineGap, worstHost))
+        let limit = baseline * 1.25 + signal.margin + 2 * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
         let kept = slices.map { (found: Double(signal.count($0)), allowed: limit * Double($0.requests)) }
             .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(slices.count > Self.slicesMin ? 2 : 0)
         // Twice the square root of a Poisson count has a standard deviation of one.
@@ -143,14 +143,14 @@ struct CanaryAnalysis {
     }
 
     /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
-    private static func certainShare(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+    private static func conservativeShare(_ signal: Signal, _ all: RequestOutcomes) -> Double {
         let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
         return min(1, root * root / Double(max(1, all.requests)))
     }
 
     /// The signal for requests slower than both twice the baseline's p90 and 25 ms.
     private static func slowness(among controls: [RequestOutcomes]) -> Signal {
-        let usual = controls.map { control -> Int in
+        let baseline = controls.map { control -> Int in
             var rest = control.durations.reduce(0, +) * 9 / 10
             return control.durations.firstIndex { count in
                 rest -= count
@@ -158,8 +158,8 @@ struct CanaryAnalysis {
             } ?? 0
         }
         let lowest = TrafficStats.bounds.firstIndex(of: 25_000) ?? 0
-        let bound = min(max((usual.max() ?? 0) + 1, lowest), TrafficStats.bounds.count - 1)
-        return Signal(words: "took more than \(TrafficStats.bounds[bound] / 1_000) ms", margin: 0.1, needsControl: true) {
+        let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.bounds.count - 1)
+        return Signal(label: "took more than \(TrafficStats.bounds[bound] / 1_000) ms", margin: 0.1, needsControl: true) {
             $0.durations.dropFirst(bound + 1).reduce(0, +)
         }
     }

@@ -14,7 +14,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         init(_ path: String, _ bytes: [UInt8]) { (self.path, self.bytes) = (path, bytes) }
 
         package mutating func pack(_ packer: inout Packer) {
-            packer.text(&path)
+            packer.string(&path)
             packer.data(&bytes)
         }
     }
@@ -25,13 +25,13 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         var paths: [String] = []
 
         mutating func pack(_ packer: inout Packer) {
-            packer.text(&pattern)
-            packer.texts(&paths)
+            packer.string(&pattern)
+            packer.strings(&paths)
         }
     }
 
     package struct BundleError: Error, Equatable {
-        package var text: String
+        package var message: String
     }
 
     /// The maximum total size in bytes and the maximum number of files.
@@ -53,39 +53,39 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     ///   - path: The main file.
     ///   - environment: Reads files of up to the bundle's size limit.
     /// - Throws: If a file cannot be bundled.
-    package init(path: String, in surroundings: any ConfigurationEnvironment) throws(BundleError) {
-        let folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
+    package init(path: String, in environment: any ConfigurationEnvironment) throws(BundleError) {
+        let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
         // Each pending file has the location that references it, and whether it is itself configuration.
-        var waiting: [(path: String, place: String, isYAML: Bool)] = [(String(path.dropFirst(folder.count)), "", true)]
-        while let (written, place, isYAML) = waiting.popLast() {
-            guard let name = SharedFragment.plain(written) else {
-                throw BundleError(text: "\(place)\(written) is outside the directory of \(path); move it there")
+        var waiting: [(path: String, place: String, isYAML: Bool)] = [(String(path.dropFirst(directory.count)), "", true)]
+        while let (written, location, isYAML) = waiting.popLast() {
+            guard let name = SharedFragment.normalizedPath(written) else {
+                throw BundleError(message: "\(location)\(written) is outside the directory of \(path); move it there")
             }
             guard !files.contains(where: { $0.path == name }) else { continue }
             if isYAML, !files.isEmpty, name.contains(where: { "*?[".contains($0) }) {
-                let paths = surroundings.paths(matching: folder + name).map { String($0.dropFirst(folder.count)) }
+                let paths = environment.paths(matching: directory + name).map { String($0.dropFirst(directory.count)) }
                     .sorted()
                 patterns.append(GlobMatch(pattern: name, paths: paths))
-                waiting += paths.filter { !$0.contains { "*?[".contains($0) } }.map { ($0, place, true) }
+                waiting += paths.filter { !$0.contains { "*?[".contains($0) } }.map { ($0, location, true) }
                 continue
             }
             do throws(UnreadableFile) {
-                files.append(File(name, try surroundings.bytes(of: folder + name)))
+                files.append(File(name, try environment.bytes(of: directory + name)))
             } catch {
                 let reason = if case .failure(let reason) = error { reason } else { "it is a directory" }
-                throw BundleError(text: "\(place)\(folder + name) cannot be read: \(reason)")
+                throw BundleError(message: "\(location)\(directory + name) cannot be read: \(reason)")
             }
             guard files.count <= Self.limits.files, files.reduce(0, { $0 + $1.bytes.count }) <= Self.limits.size else {
                 throw BundleError(
-                    text:
-                        "\(place)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"
+                    message:
+                        "\(location)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"
                 )
             }
             guard isYAML, let document = try? YAMLDocument.read(files[files.count - 1].bytes, file: name) else { continue }
             let own = name.lastIndex(of: "/").map { String(name[...$0]) } ?? ""
-            for (values, isInclude) in [(document["include"]?.texts ?? [], true), (document.companions, false)] {
+            for (values, isInclude) in [(document["include"]?.texts ?? [], true), (document.referencedFiles, false)] {
                 for (text, line) in values where !text.hasPrefix("/") && !text.contains("${") {
-                    waiting.append((isInclude ? own + text : text, "\(folder + name):\(line): ", isInclude))
+                    waiting.append((isInclude ? own + text : text, "\(directory + name):\(line): ", isInclude))
                 }
             }
         }
@@ -116,7 +116,7 @@ extension YAMLDocument {
         }
     }
 
-    private var inner: [YAMLDocument] {
+    private var children: [YAMLDocument] {
         switch value {
         case .text: []
         case .list(let elements): elements
@@ -125,13 +125,13 @@ extension YAMLDocument {
     }
 
     /// The map and error page files that the configuration references.
-    fileprivate var companions: [(text: String, line: Int)] {
-        let listeners = self["listeners"]?.inner ?? []
-        let routes = listeners.flatMap { $0["routes"].map { [$0] + $0.inner } ?? [] }
-        let pages = (listeners + routes).compactMap { $0["error_pages"] }.flatMap(\.inner)
-        let tables = (self["maps"]?.inner ?? []).flatMap { map in ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
+    fileprivate var referencedFiles: [(text: String, line: Int)] {
+        let listeners = self["listeners"]?.children ?? []
+        let routes = listeners.flatMap { $0["routes"].map { [$0] + $0.children } ?? [] }
+        let pages = (listeners + routes).compactMap { $0["error_pages"] }.flatMap(\.children)
+        let tables = (self["maps"]?.children ?? []).flatMap { map in ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
         }
         // A table that is not a string has inline entries instead of a file.
-        return (pages + tables.filter(\.inner.isEmpty)).flatMap(\.texts)
+        return (pages + tables.filter(\.children.isEmpty)).flatMap(\.texts)
     }
 }

@@ -12,7 +12,7 @@ package struct Revision: Packable, Sendable, Hashable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&number)
-        packer.text(&hash)
+        packer.string(&hash)
     }
 }
 
@@ -45,7 +45,7 @@ package struct Rollout: Packable, Sendable, Equatable {
         init(_ hosts: [String]) { self.hosts = hosts }
 
         package mutating func pack(_ packer: inout Packer) {
-            packer.texts(&hosts)
+            packer.strings(&hosts)
             packer.number(&began)
         }
     }
@@ -53,10 +53,10 @@ package struct Rollout: Packable, Sendable, Equatable {
     /// The operator's settings for a rollout.
     package struct Options: Sendable, Equatable {
         /// The minimum time to observe the canary host, in milliseconds.
-        package var watch: UInt64 = 60_000
+        package var observationTime: UInt64 = 60_000
         /// The number of requests that the canary must receive.
-        package var requests = 500
-        package var by = ""
+        package var requestsMin = 500
+        package var author = ""
         package var note = ""
 
         package init() {}
@@ -64,10 +64,10 @@ package struct Rollout: Packable, Sendable, Equatable {
 
     /// Distinguishes concurrent rollouts that have the same number.
     package var id: UInt64 = 0
-    package var edition = Revision()
+    package var revision = Revision()
     /// The revision served before, or nil if hosts served only their local files.
     package var base: Revision?
-    package var wish = Options()
+    package var options = Options()
     /// The node to which the bundle was uploaded.
     package var origin = ""
     package var steps: [Step] = []
@@ -86,14 +86,14 @@ package struct Rollout: Packable, Sendable, Equatable {
     package var hosts: [String] { steps.flatMap(\.hosts) }
 
     /// The revision that a host should serve at this stage of the rollout.
-    package func edition(for host: String) -> Revision? {
-        state == .done || state == .running && steps.prefix(step).contains { $0.hosts.contains(host) } ? edition : base
+    package func revision(for host: String) -> Revision? {
+        state == .done || state == .running && steps.prefix(step).contains { $0.hosts.contains(host) } ? revision : base
     }
 
     /// The precedence between different rollouts.
     ///
     /// The higher rank wins.
-    var rank: (Int, Int, UInt64) { (edition.number, hosts.count, id) }
+    var rank: (Int, Int, UInt64) { (revision.number, hosts.count, id) }
 
     /// Orders two copies of the same rollout by progress, without relying on clocks.
     func isFurther(than other: Self) -> Bool {
@@ -111,18 +111,18 @@ package struct Rollout: Packable, Sendable, Equatable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&id)
-        packer.number(&edition.number)
-        packer.text(&edition.hash)
+        packer.number(&revision.number)
+        packer.string(&revision.hash)
         packer.optional(&base)
-        packer.number(&wish.watch)
-        packer.number(&wish.requests)
-        packer.text(&wish.by)
-        packer.text(&wish.note)
-        packer.text(&origin)
+        packer.number(&options.observationTime)
+        packer.number(&options.requestsMin)
+        packer.string(&options.author)
+        packer.string(&options.note)
+        packer.string(&origin)
         packer.list(&steps)
         packer.number(&step)
         packer.name(&state, unknown: .abandoned)
-        packer.texts(&reasons)
+        packer.strings(&reasons)
         packer.number(&times.began)
         packer.number(&times.ended)
     }
@@ -142,19 +142,19 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
     package var current: Rollout? { rollouts.first }
 
     /// The revision served by hosts that no running rollout has reached.
-    package var settled: Revision? { current.flatMap { $0.state == .done ? $0.edition : $0.base } }
+    package var stable: Revision? { current.flatMap { $0.state == .done ? $0.revision : $0.base } }
 
     /// The revision before the stable one, if known.
-    package var previous: Revision? { rollouts.first { $0.edition == settled }?.base }
+    package var previous: Revision? { rollouts.first { $0.revision == stable }?.base }
 
     /// The hashes of the bundles that nodes keep.
-    package var hashes: Set<String> { Set(rollouts.flatMap { [$0.edition, $0.base] }.compactMap { $0?.hash }) }
+    package var hashes: Set<String> { Set(rollouts.flatMap { [$0.revision, $0.base] }.compactMap { $0?.hash }) }
 
     /// Returns the revision with a number.
     ///
     /// If two share the number, returns the one that won.
-    package func edition(_ number: Int) -> Revision? {
-        (rollouts.map(\.edition) + rollouts.compactMap(\.base)).first { $0.number == number }
+    package func revision(_ number: Int) -> Revision? {
+        (rollouts.map(\.revision) + rollouts.compactMap(\.base)).first { $0.number == number }
     }
 
     package mutating func merge(_ others: [Rollout]) {
@@ -167,8 +167,8 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
         }
         rollouts.sort { $0.rank > $1.rank }
         // Keep the rollout of the served revision, however many have failed since.
-        let served = settled
-        rollouts = rollouts.enumerated().filter { $0.offset < Self.countMax || $0.element.edition == served }.map(
+        let served = stable
+        rollouts = rollouts.enumerated().filter { $0.offset < Self.countMax || $0.element.revision == served }.map(
             \.element
         )
     }

@@ -6,12 +6,12 @@
 /// only moves forward. Times are milliseconds on the node's monotonic clock.
 package struct RolloutStateMachine: Sendable {
     package struct Rejection: Error, Equatable {
-        package var text: String
+        package var message: String
     }
 
     /// The timeouts for validating or loading a revision, for an unresponsive node during a step, and for an
     /// unresponsive leader.
-    private static let patience: (check: UInt64, step: UInt64, leader: UInt64) = (300_000, 20_000, 5_000)
+    private static let timeouts: (check: UInt64, step: UInt64, leader: UInt64) = (300_000, 20_000, 5_000)
     /// The factor by which observation may be extended if traffic is low or the result is inconclusive.
     private static let watchFactor: UInt64 = 10
 
@@ -21,37 +21,37 @@ package struct RolloutStateMachine: Sendable {
         let step: Int
         var began: UInt64
         /// The last time at which all of the step's nodes were present and serving the revision.
-        var whole: UInt64
-        var comparison: CanaryAnalysis?
+        var lastAllServing: UInt64
+        var analysis: CanaryAnalysis?
     }
 
-    package private(set) var book: RolloutHistory
+    package private(set) var history: RolloutHistory
     /// A description of what the rollout is waiting for.
     ///
     /// Set only while this node leads.
     package private(set) var progress: String?
     private let host: String
     /// The last time that a higher-priority leader made contact, or that a new rollout was seen.
-    private var led: UInt64 = 0
-    private var course: StepState?
+    private var lastLeaderContact: UInt64 = 0
+    private var stepState: StepState?
 
-    package init(host: String, book: RolloutHistory, now: UInt64) { (self.host, self.book, led) = (host, book, now) }
+    package init(host: String, history: RolloutHistory, now: UInt64) { (self.host, self.history, lastLeaderContact) = (host, history, now) }
 
     /// The revision that this node should serve.
-    package var wanted: Revision? { book.current?.edition(for: host) }
+    package var desiredRevision: Revision? { history.current?.revision(for: host) }
 
     /// The running rollout, if it includes this node's host.
     package var running: Rollout? {
-        book.current.flatMap { $0.state == .running && $0.hosts.contains(host) ? $0 : nil }
+        history.current.flatMap { $0.state == .running && $0.hosts.contains(host) ? $0 : nil }
     }
 
     /// Merges a member's history.
     ///
     /// `isLeading` is true if that member leads and precedes this node.
-    package mutating func hear(_ other: RolloutHistory, isLeading: Bool = false, now: UInt64) {
-        let former = book.current?.id
-        book.merge(other.rollouts)
-        if isLeading || book.current?.id != former { led = now }
+    package mutating func merge(_ other: RolloutHistory, isLeading: Bool = false, now: UInt64) {
+        let former = history.current?.id
+        history.merge(other.rollouts)
+        if isLeading || history.current?.id != former { lastLeaderContact = now }
     }
 
     /// Whether this node should lead.
@@ -60,7 +60,7 @@ package struct RolloutStateMachine: Sendable {
     package func leads(as name: String, among living: [String: String], now: UInt64) -> Bool {
         guard let hosts = running?.hosts else { return false }
         let before = living.count { $0.key < name && hosts.contains($0.value) }
-        return before == 0 || now - min(led, now) > Self.patience.leader * UInt64(min(before, 3))
+        return before == 0 || now - min(lastLeaderContact, now) > Self.timeouts.leader * UInt64(min(before, 3))
     }
 
     // MARK: Operators
@@ -72,32 +72,32 @@ package struct RolloutStateMachine: Sendable {
     ///   - statuses: The statuses of all live nodes, whose histories have been merged.
     ///   - now: The monotonic time.
     /// - Throws: If a rollout is already running or no host participates.
-    package mutating func begin(_ draft: Rollout, _ standings: [String: RolloutNodeStatus], now: UInt64) throws(Rejection) {
-        let nodes = standings.values.filter(\.takesPart)
-        if let current = book.current, current.state == .running,
+    package mutating func begin(_ draft: Rollout, _ statuses: [String: RolloutNodeStatus], now: UInt64) throws(Rejection) {
+        let nodes = statuses.values.filter(\.isParticipating)
+        if let current = history.current, current.state == .running,
             nodes.contains(where: { current.hosts.contains($0.host) })
         {
             throw Rejection(
-                text:
-                    "rollout \(current.edition.number) by \(current.wish.by) is running; wait for it, or abort it with apus rollout back"
+                message:
+                    "rollout \(current.revision.number) by \(current.options.author) is running; wait for it, or abort it with apus rollout back"
             )
         }
         guard !nodes.isEmpty else {
-            throw Rejection(text: "no host accepts rollouts; set rollout: true in each host's local file")
+            throw Rejection(message: "no host accepts rollouts; set rollout: true in each host's local file")
         }
         var rollout = draft
-        rollout.edition.number = (book.current?.edition.number ?? 0) + 1
-        (rollout.base, rollout.steps) = (book.settled, Self.steps(for: nodes))
+        rollout.revision.number = (history.current?.revision.number ?? 0) + 1
+        (rollout.base, rollout.steps) = (history.stable, Self.steps(for: nodes))
         // Hosts without listeners get no requests, so there is nothing to observe.
-        if !nodes.contains(where: \.listens) { (rollout.wish.watch, rollout.wish.requests) = (0, 0) }
-        book.merge([rollout])
-        led = now
+        if !nodes.contains(where: \.hasListeners) { (rollout.options.observationTime, rollout.options.requestsMin) = (0, 0) }
+        history.merge([rollout])
+        lastLeaderContact = now
     }
 
     /// Plans the steps: one host with median traffic, then one host per remaining zone, then the rest in three batches.
     private static func steps(for nodes: [RolloutNodeStatus]) -> [Rollout.Step] {
         let hosts = Dictionary(grouping: nodes, by: \.host)
-        func requests(_ host: String) -> Int { hosts[host, default: []].reduce(0) { $0 + $1.before.outcomes.requests } }
+        func requests(_ host: String) -> Int { hosts[host, default: []].reduce(0) { $0 + $1.baseline.outcomes.requests } }
         var rest = hosts.keys.sorted { (requests($0), $0) < (requests($1), $1) }
         let ready = rest.filter { hosts[$0, default: []].allSatisfy(\.isReady) }
         let candidates = [ready.filter { requests($0) > 0 }, ready, rest].first { !$0.isEmpty } ?? rest
@@ -107,15 +107,15 @@ package struct RolloutStateMachine: Sendable {
         let second = rest.filter { zones.insert(hosts[$0]?.first?.zone).inserted }
         rest.removeAll(where: second.contains)
         let size = max(1, (rest.count + 2) / 3)
-        let parts = stride(from: 0, to: rest.count, by: size).map { Array(rest.dropFirst($0).prefix(size)) }
-        return ([[first], second] + parts).filter { !$0.isEmpty }.map { Rollout.Step($0.sorted()) }
+        let batches = stride(from: 0, to: rest.count, by: size).map { Array(rest.dropFirst($0).prefix(size)) }
+        return ([[first], second] + batches).filter { !$0.isEmpty }.map { Rollout.Step($0.sorted()) }
     }
 
     /// Aborts the running rollout so that hosts roll back.
     ///
     /// Returns false if none is running.
-    package mutating func takeBack(by operatorName: String, clock: UInt64) -> Bool {
-        guard let current = book.current, current.state == .running else { return false }
+    package mutating func abort(by operatorName: String, clock: UInt64) -> Bool {
+        guard let current = history.current, current.state == .running else { return false }
         end(current, as: .rejected, ["taken back by \(operatorName)"], clock: clock)
         return true
     }
@@ -123,14 +123,14 @@ package struct RolloutStateMachine: Sendable {
     private mutating func end(_ rollout: Rollout, as state: Rollout.State, _ reasons: [String], clock: UInt64) {
         var ended = rollout
         (ended.state, ended.reasons, ended.times.ended) = (state, Array(reasons.prefix(30)), clock)
-        book.merge([ended])
-        (course, progress) = (nil, nil)
+        history.merge([ended])
+        (stepState, progress) = (nil, nil)
     }
 
     // MARK: Leading
 
     /// Discards the leader state because another node leads.
-    package mutating func follow() { (course, progress) = (nil, nil) }
+    package mutating func becomeFollower() { (stepState, progress) = (nil, nil) }
 
     /// Advances the running rollout based on the nodes' latest statuses.
     ///
@@ -139,21 +139,21 @@ package struct RolloutStateMachine: Sendable {
     ///   - living: See ``leads(as:among:now:)``.
     ///   - now: The monotonic time.
     ///   - clock: The time in Unix milliseconds, for display only.
-    package mutating func lead(_ standings: [String: RolloutNodeStatus], living: [String: String], now: UInt64, clock: UInt64) {
-        guard let rollout = running else { return follow() }
-        var course =
-            self.course.flatMap { $0.id == rollout.id && $0.step == rollout.step ? $0 : nil }
-            ?? StepState(id: rollout.id, step: rollout.step, began: now, whole: now)
+    package mutating func lead(_ statuses: [String: RolloutNodeStatus], living: [String: String], now: UInt64, clock: UInt64) {
+        guard let rollout = running else { return becomeFollower() }
+        var stepState =
+            self.stepState.flatMap { $0.id == rollout.id && $0.step == rollout.step ? $0 : nil }
+            ?? StepState(id: rollout.id, step: rollout.step, began: now, lastAllServing: now)
         let hosts = rollout.step == 0 ? rollout.hosts : rollout.steps.prefix(rollout.step).last?.hosts ?? []
-        let nodes = Set(living.filter { hosts.contains($0.value) && standings[$0.key]?.takesPart != false }.keys)
+        let nodes = Set(living.filter { hosts.contains($0.value) && statuses[$0.key]?.isParticipating != false }.keys)
         let errors = Self.errors(
-            of: standings.filter { $0.value.checked == rollout.id && rollout.hosts.contains($0.value.host) }
+            of: statuses.filter { $0.value.validatedRolloutID == rollout.id && rollout.hosts.contains($0.value.host) }
         )
         let verdict: Verdict
         if rollout.step == 0 {
-            let missing = nodes.filter { standings[$0]?.checked != rollout.id }.sorted()
+            let missing = nodes.filter { statuses[$0]?.validatedRolloutID != rollout.id }.sorted()
             // After the first error, wait briefly for the other nodes, so the operator sees all errors at once.
-            let isLate = now - course.began > (errors.isEmpty ? Self.patience.check : Self.patience.leader)
+            let isLate = now - stepState.began > (errors.isEmpty ? Self.timeouts.check : Self.timeouts.leader)
             verdict =
                 if !missing.isEmpty, !isLate {
                     .wait("waiting for the checks of \(Self.listed(missing))")
@@ -164,9 +164,9 @@ package struct RolloutStateMachine: Sendable {
                 }
         } else {
             verdict =
-                errors.isEmpty ? Self.watch(rollout, nodes, standings, &course, now: now) : .end(.rejected, errors)
+                errors.isEmpty ? Self.evaluateStep(rollout, nodes, statuses, &stepState, now: now) : .end(.rejected, errors)
         }
-        (self.course, progress) = (course, nil)
+        (self.stepState, progress) = (stepState, nil)
         switch verdict {
         case .wait(let text): progress = text
         case .end(let state, let reasons): end(rollout, as: state, reasons, clock: clock)
@@ -175,7 +175,7 @@ package struct RolloutStateMachine: Sendable {
             var next = rollout
             next.steps[rollout.step].began = clock
             next.step += 1
-            book.merge([next])
+            history.merge([next])
         }
     }
 
@@ -186,10 +186,10 @@ package struct RolloutStateMachine: Sendable {
     }
 
     /// Deduplicates errors, prefixing each with the nodes that reported it.
-    private static func errors(of standings: [String: RolloutNodeStatus]) -> [String] {
+    private static func errors(of statuses: [String: RolloutNodeStatus]) -> [String] {
         var (order, names): ([String], [String: [String]]) = ([], [:])
-        for (name, standing) in standings.sorted(by: { $0.key < $1.key }) {
-            for error in standing.errors {
+        for (name, status) in statuses.sorted(by: { $0.key < $1.key }) {
+            for error in status.errors {
                 if names[error] == nil { order.append(error) }
                 names[error, default: []].append(name)
             }
@@ -205,50 +205,50 @@ package struct RolloutStateMachine: Sendable {
     /// Evaluates the current step.
     ///
     /// `nodes` are the live nodes on its hosts.
-    private static func watch(
+    private static func evaluateStep(
         _ rollout: Rollout,
         _ nodes: Set<String>,
-        _ standings: [String: RolloutNodeStatus],
-        _ course: inout StepState,
+        _ statuses: [String: RolloutNodeStatus],
+        _ stepState: inout StepState,
         now: UInt64
     ) -> Verdict {
         let isFirst = rollout.step == 1
         let hosts = listed(rollout.steps.prefix(rollout.step).last?.hosts ?? [])
-        let watched = course.comparison?.watched ?? nodes
-        let serving = Set(watched.filter { standings[$0]?.serves == rollout.edition })
-        let isWhole = serving == watched && !(isFirst && watched.isEmpty)
-        if isWhole { course.whole = now }
+        let watched = stepState.analysis?.canaries ?? nodes
+        let serving = Set(watched.filter { statuses[$0]?.servedRevision == rollout.revision })
+        let areAllServing = serving == watched && !(isFirst && watched.isEmpty)
+        if areAllServing { stepState.lastAllServing = now }
         // A reload with large maps can be slow.
-        let isLoading = course.comparison == nil && !watched.isEmpty && watched.allSatisfy { standings[$0] != nil }
-        if !isWhole, now - course.whole <= (isLoading ? patience.check : patience.step) {
+        let isLoading = stepState.analysis == nil && !watched.isEmpty && watched.allSatisfy { statuses[$0] != nil }
+        if !areAllServing, now - stepState.lastAllServing <= (isLoading ? timeouts.check : timeouts.step) {
             return .wait("waiting for \(hosts)")
         }
         // An absent host in a later step catches up when it returns, unless the revision may have caused its absence.
-        if !isWhole, isFirst || course.comparison != nil {
+        if !areAllServing, isFirst || stepState.analysis != nil {
             return .end(.abandoned, ["\(hosts) stopped responding or did not apply the revision"])
         }
-        let compared = standings.filter {
-            watched.contains($0.key) ? serving.contains($0.key) : $0.value.serves != rollout.edition
+        let compared = statuses.filter {
+            watched.contains($0.key) ? serving.contains($0.key) : $0.value.servedRevision != rollout.revision
         }
-        let time = isFirst ? rollout.wish.watch : rollout.wish.watch / 6
-        if course.comparison == nil {
-            (course.comparison, course.began) = (CanaryAnalysis(watching: serving, compared, for: time, now: now), now)
+        let time = isFirst ? rollout.options.observationTime : rollout.options.observationTime / 6
+        if stepState.analysis == nil {
+            (stepState.analysis, stepState.began) = (CanaryAnalysis(watching: serving, compared, for: time, now: now), now)
         }
-        if let name = course.comparison?.add(compared, now: now) {
+        if let name = stepState.analysis?.add(compared, now: now) {
             return .end(.rejected, ["\(name) restarted with the new revision"])
         }
-        guard time > 0, let comparison = course.comparison else { return .pass }
-        let (elapsed, requests) = (now - course.began, comparison.total.requests)
-        let lacksRequests = isFirst && requests < rollout.wish.requests
+        guard time > 0, let analysis = stepState.analysis else { return .pass }
+        let (elapsed, requests) = (now - stepState.began, analysis.total.requests)
+        let lacksRequests = isFirst && requests < rollout.options.requestsMin
         let isDue = elapsed >= time && !lacksRequests
-        let isLast = comparison.hasNewSlice && elapsed >= watchFactor * max(time, 2_000)
-        if comparison.hasNewSlice {
-            let (findings, isInDoubt) = comparison.judge(isDue: isDue, isLast: isLast)
+        let isLast = analysis.hasNewSlice && elapsed >= watchFactor * max(time, 2_000)
+        if analysis.hasNewSlice {
+            let (findings, isInDoubt) = analysis.evaluate(isDue: isDue, isLast: isLast)
             guard findings.isEmpty else { return .end(.rejected, findings.map { "\(hosts): \($0)" }) }
             if isDue, !isInDoubt { return .pass }
         }
         guard isLast else {
-            let wanted = lacksRequests ? " of \(rollout.wish.requests)" : ""
+            let wanted = lacksRequests ? " of \(rollout.options.requestsMin)" : ""
             return .wait("watching \(hosts): \(elapsed / 1_000) of \(time / 1_000) s, \(requests)\(wanted) requests")
         }
         let remedy = "send more traffic, or lower --requests"

@@ -6,7 +6,7 @@ package struct RequestOutcomes: Packable, Sendable, Equatable {
     /// Requests that failed because of the node or a backend.
     package var failures = 0
     /// Requests with a 4xx status, and failed TLS handshakes.
-    package var refusals = 0
+    package var rejections = 0
     /// Failures and rejections by status and by reason, for display.
     package var reasons: [String: Int] = [:]
     /// A latency histogram with the buckets of ``Tally/bounds`` plus an overflow bucket.
@@ -22,7 +22,7 @@ package struct RequestOutcomes: Packable, Sendable, Equatable {
     private func combined(with other: Self, by combine: (Int, Int) -> Int) -> Self {
         var result = Self()
         (result.requests, result.failures) = (combine(requests, other.requests), combine(failures, other.failures))
-        result.refusals = combine(refusals, other.refusals)
+        result.rejections = combine(rejections, other.rejections)
         for name in Set(reasons.keys).union(other.reasons.keys) {
             let count = combine(reasons[name] ?? 0, other.reasons[name] ?? 0)
             if count > 0 { result.reasons[name] = count }
@@ -36,7 +36,7 @@ package struct RequestOutcomes: Packable, Sendable, Equatable {
         var count = 0
 
         mutating func pack(_ packer: inout Packer) {
-            packer.text(&name)
+            packer.string(&name)
             packer.number(&count)
         }
     }
@@ -44,7 +44,7 @@ package struct RequestOutcomes: Packable, Sendable, Equatable {
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&requests)
         packer.number(&failures)
-        packer.number(&refusals)
+        packer.number(&rejections)
         for index in durations.indices { packer.number(&durations[index]) }
         var list = reasons.map { Reason(name: $0.key, count: $0.value) }
         packer.list(&list)
@@ -57,14 +57,14 @@ package struct NodeCondition: Packable, Sendable, Equatable {
     package var outcomes = RequestOutcomes()
     package var backendsDown = 0
     /// Whether the node is ready or deliberately draining.
-    package var isWell = true
+    package var isHealthy = true
 
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
         outcomes.pack(&packer)
         packer.number(&backendsDown)
-        packer.flag(&isWell)
+        packer.flag(&isHealthy)
     }
 }
 
@@ -73,40 +73,40 @@ package struct RolloutNodeStatus: Packable, Sendable, Equatable {
     package var host = ""
     package var zone = ""
     /// A random per-process value that reveals restarts.
-    package var life: UInt64 = 0
+    package var processNonce: UInt64 = 0
     /// Whether the host's configuration has a `rollout` section.
-    package var takesPart = false
+    package var isParticipating = false
     package var isReady = false
-    package var listens = false
+    package var hasListeners = false
     /// Nil if the node serves only its local file.
-    package var serves: Revision?
+    package var servedRevision: Revision?
     /// The ID of the last rollout validated.
     ///
     /// `errors` holds its errors, or those of the revision that the node should serve.
-    package var checked: UInt64 = 0
+    package var validatedRolloutID: UInt64 = 0
     package var errors: [String] = []
     /// The current condition, with counts since startup.
-    package var now = NodeCondition()
+    package var current = NodeCondition()
     /// The condition in the minutes before the rollout.
-    package var before = NodeCondition()
+    package var baseline = NodeCondition()
     /// The leader's progress message, for display.
     package var progress: String?
 
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&host)
-        packer.text(&zone)
-        packer.number(&life)
-        packer.flag(&takesPart)
+        packer.string(&host)
+        packer.string(&zone)
+        packer.number(&processNonce)
+        packer.flag(&isParticipating)
         packer.flag(&isReady)
-        packer.flag(&listens)
-        packer.optional(&serves)
-        packer.number(&checked)
-        packer.texts(&errors)
-        var conditions = [now, before]
+        packer.flag(&hasListeners)
+        packer.optional(&servedRevision)
+        packer.number(&validatedRolloutID)
+        packer.strings(&errors)
+        var conditions = [current, baseline]
         packer.list(&conditions)
-        if conditions.count >= 2 { (now, before) = (conditions[0], conditions[1]) }
-        packer.text(&progress)
+        if conditions.count >= 2 { (current, baseline) = (conditions[0], conditions[1]) }
+        packer.string(&progress)
     }
 }

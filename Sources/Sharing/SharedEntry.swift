@@ -33,7 +33,7 @@ package struct SharedTableEntry: Sendable, Equatable {
     /// A value that can be read without parsing the content.
     package var number: UInt32 = 0
     /// Whether a full table evicts all other entries first.
-    package var isPrecious = false
+    package var isEvictedLast = false
     package var content: [UInt8] = []
 
     package init(time: UInt64, end: UInt64, expiry: UInt64) { (self.time, self.end, self.expiry) = (time, end, expiry) }
@@ -62,7 +62,7 @@ package struct SharedTableRecord: Packable, Sendable, Equatable {
         packer.number(&entry.end)
         packer.number(&entry.expiry)
         packer.number(&entry.number)
-        packer.flag(&entry.isPrecious)
+        packer.flag(&entry.isEvictedLast)
         packer.data(&entry.content)
     }
 }
@@ -70,14 +70,14 @@ package struct SharedTableRecord: Packable, Sendable, Equatable {
 /// How far a member has read another member's table.
 package struct SharedTableCursor: Packable, Sendable, Equatable {
     /// Distinguishes the table from that of an earlier process.
-    var life: UInt64 = 0
+    var tableID: UInt64 = 0
     /// The number of the last change that was read.
     var change: UInt64 = 0
 
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
-        packer.number(&life)
+        packer.number(&tableID)
         packer.number(&change)
     }
 }

@@ -19,7 +19,7 @@ package final class SharedTable: Sendable {
         /// The most recently stored content.
         ///
         /// Thousands of entries have equal content and share this storage.
-        var last: [UInt8] = []
+        var lastContent: [UInt8] = []
     }
 
     /// A separately locked subset of the entries, so that no event loop waits long.
@@ -34,20 +34,20 @@ package final class SharedTable: Sendable {
 
     private let shards: [Shard] = (0..<SharedTable.shardCount).map { _ in Shard() }
     private let limits: (entries: Int, bytes: Int)
-    private let life: UInt64
+    private let tableID: UInt64
     private let changeCount = Atomic<UInt64>(0)
-    private let untold = Mutex<[SharedTableRecord]>([])
+    private let unsent = Mutex<[SharedTableRecord]>([])
     /// Yields when there are local changes to send.
-    package let news: AsyncStream<Void>
-    private let announcer: AsyncStream<Void>.Continuation
+    package let updates: AsyncStream<Void>
+    private let updateContinuation: AsyncStream<Void>.Continuation
 
     /// Creates a table limited to `entries` entries and `bytes` of content.
     ///
     /// `seed` is a nonzero random number.
     package init(entries: Int, bytes: Int, seed: UInt64) {
         limits = (max(1, entries / Self.shardCount), bytes / Self.shardCount)
-        life = seed
-        (news, announcer) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
+        tableID = seed
+        (updates, updateContinuation) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
     /// The total number of writes, or 0 if the table has always been empty.
@@ -59,7 +59,7 @@ package final class SharedTable: Sendable {
     }
 
     private func shard(of key: SharedTableKey) -> Shard {
-        shards[Int(HashMixer.combine(key.high ^ life, key.low) % UInt64(Self.shardCount))]
+        shards[Int(HashMixer.combine(key.high ^ tableID, key.low) % UInt64(Self.shardCount))]
     }
 
     // MARK: Changes
@@ -68,7 +68,7 @@ package final class SharedTable: Sendable {
     ///
     /// The new entry wins regardless of clock skew.
     @discardableResult
-    package func change(_ key: SharedTableKey, _ make: (SharedTableEntry?) -> SharedTableEntry?) -> SharedTableEntry? {
+    package func update(_ key: SharedTableKey, _ make: (SharedTableEntry?) -> SharedTableEntry?) -> SharedTableEntry? {
         let made = shard(of: key).contents.withLock { contents -> SharedTableEntry? in
             let present = contents.slots[key]?.entry
             guard var entry = make(present) else { return nil }
@@ -78,13 +78,13 @@ package final class SharedTable: Sendable {
         }
         guard let made else { return nil }
         // Members pull any change dropped here through their cursors.
-        untold.withLock { if $0.count < 8_192 { $0.append(SharedTableRecord(key, made)) } }
+        unsent.withLock { if $0.count < 8_192 { $0.append(SharedTableRecord(key, made)) } }
         announce()
         return made
     }
 
     /// Wakes the consumer of ``updates``.
-    package func announce() { announcer.yield() }
+    package func announce() { updateContinuation.yield() }
 
     /// Merges records from another member or from a file.
     package func merge(_ records: [SharedTableRecord], now: UInt64) {
@@ -98,9 +98,9 @@ package final class SharedTable: Sendable {
 
     private func store(_ entry: SharedTableEntry, at key: SharedTableKey, in contents: inout Contents) {
         var entry = entry
-        if entry.content == contents.last { entry.content = contents.last } else { contents.last = entry.content }
+        if entry.content == contents.lastContent { entry.content = contents.lastContent } else { contents.lastContent = entry.content }
         if contents.slots.count >= limits.entries || contents.bytes + entry.content.count > limits.bytes {
-            Self.makeRoom(in: &contents)
+            Self.evict(in: &contents)
         }
         let slot = Slot(entry: entry, change: changeCount.add(1, ordering: .relaxed).newValue)
         contents.bytes +=
@@ -108,9 +108,9 @@ package final class SharedTable: Sendable {
     }
 
     /// Evicts the eighth of the entries that end soonest.
-    private static func makeRoom(in contents: inout Contents) {
+    private static func evict(in contents: inout Contents) {
         let all = contents.slots.map {
-            (key: $0.key, rank: $0.value.entry.end >> 1 | ($0.value.entry.isPrecious ? 1 << 63 : 0))
+            (key: $0.key, rank: $0.value.entry.end >> 1 | ($0.value.entry.isEvictedLast ? 1 << 63 : 0))
         }
         for (key, _) in all.sorted(by: { $0.rank < $1.rank }).prefix(all.count / 8 + 1) {
             contents.bytes -= contents.slots.removeValue(forKey: key)?.entry.content.count ?? 0
@@ -132,11 +132,11 @@ package final class SharedTable: Sendable {
     // MARK: Bulk reads
 
     /// Removes and returns up to one page of unsent local changes.
-    package func takeUntold() -> [SharedTableRecord] {
-        untold.withLock { untold in
-            let taken = Array(untold.prefix(Self.count(fitting: untold.lazy.map(\.entry.content.count))))
-            untold.removeFirst(taken.count)
-            if !untold.isEmpty { announce() }
+    package func takeUnsent() -> [SharedTableRecord] {
+        unsent.withLock { unsent in
+            let taken = Array(unsent.prefix(Self.count(fitting: unsent.lazy.map(\.entry.content.count))))
+            unsent.removeFirst(taken.count)
+            if !unsent.isEmpty { announce() }
             return taken
         }
     }
@@ -153,7 +153,7 @@ package final class SharedTable: Sendable {
 
     /// The entries that were stored after a cursor, in their order.
     package func page(after cursor: SharedTableCursor) -> SharedTablePage {
-        let (first, last) = (cursor.life == life ? cursor.change : 0, changes)
+        let (first, last) = (cursor.tableID == tableID ? cursor.change : 0, changes)
         var found: [(key: SharedTableKey, change: UInt64, size: Int)] = []
         for shard in shards where first < last {
             shard.contents.withLock { contents in
@@ -166,13 +166,13 @@ package final class SharedTable: Sendable {
         let taken = found.prefix(Self.count(fitting: found.lazy.map(\.size)))
         var page = SharedTablePage(taken.compactMap { one in self[one.key].map { SharedTableRecord(one.key, $0) } })
         page.hasMore = taken.count < found.count
-        page.cursor.life = life
+        page.cursor.tableID = tableID
         page.cursor.change = page.hasMore ? taken.last?.change ?? first : last
         return page
     }
 
     /// Passes all records to `body` in batches, without holding a lock.
-    package func withParts(_ body: ([SharedTableRecord]) -> Void) {
+    package func forEachBatch(_ body: ([SharedTableRecord]) -> Void) {
         for shard in shards where changes > 0 {
             body(shard.contents.withLock { $0.slots.map { SharedTableRecord($0.key, $0.value.entry) } })
         }
@@ -185,7 +185,7 @@ extension SharedTable {
 
     package var fileBytes: [UInt8] {
         var bytes = Self.firstLine
-        withParts { records in
+        forEachBatch { records in
             let page = Packer.bytes(SharedTablePage(records))
             bytes += withUnsafeBytes(of: UInt32(page.count).bigEndian) { Array($0) }
             bytes += page

@@ -21,10 +21,10 @@ package struct BackendReport: Sendable, Equatable {
     package var weight = 0
     package var configuredWeight = 0
     /// The percentage of its weight that the backend gets during slow start.
-    package var warmth = 100
-    @Boxed package var weightDecision: ActiveOverride<Int>?
+    package var slowStartPercent = 100
+    @Boxed package var weightOverride: ActiveOverride<Int>?
     /// An operator's override of whether the backend is draining.
-    @Boxed package var drainDecision: ActiveOverride<Bool>?
+    @Boxed package var drainOverride: ActiveOverride<Bool>?
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsSessions = false
     /// The sticky sessions seen in the last minute or two, if the backend receives no new ones.
@@ -45,7 +45,7 @@ package struct BackendReport: Sendable, Equatable {
     // MARK: Cluster totals only
 
     /// The members that see the backend in a different state.
-    package var elsewhere: [DifferingState]?
+    package var differingStates: [DifferingState]?
 
     package init() {}
 
@@ -144,8 +144,8 @@ extension BackendReport {
     }
 
     /// The drain override, if it drains the backend.
-    package var drainInForce: ActiveOverride<Bool>? {
-        get { drainDecision?.value == false ? nil : drainDecision }
-        set { drainDecision = newValue }
+    package var activeDrain: ActiveOverride<Bool>? {
+        get { drainOverride?.value == false ? nil : drainOverride }
+        set { drainOverride = newValue }
     }
 }

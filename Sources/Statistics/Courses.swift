@@ -4,13 +4,13 @@ package struct TrafficTimeSeries: Sendable, Equatable {
     package struct Point: Sendable, Equatable {
         package var step: UInt64
         /// The traffic per minute.
-        package var tally: TrafficStats
+        package var counters: TrafficStats
 
-        package init() { self.init(step: 0, tally: TrafficStats()) }
+        package init() { self.init(step: 0, counters: TrafficStats()) }
 
-        package init(step: UInt64, tally: TrafficStats) {
+        package init(step: UInt64, counters: TrafficStats) {
             self.step = step
-            self.tally = tally
+            self.counters = counters
         }
     }
 
@@ -23,7 +23,7 @@ package struct TrafficTimeSeries: Sendable, Equatable {
 
     package init(_ subject: TrafficSubject) {
         pool = subject.kind == .node ? nil : subject.name
-        backend = subject.part.isEmpty ? nil : subject.part
+        backend = subject.child.isEmpty ? nil : subject.child
     }
 }
 
@@ -36,17 +36,17 @@ package struct TimeSeriesSet: Sendable, Equatable {
 
     /// Adds another node's time series point by point.
     package mutating func add(_ other: TimeSeriesSet) {
-        for course in other.list {
-            guard let index = list.firstIndex(where: { $0.pool == course.pool && $0.backend == course.backend }) else {
-                list.append(course)
+        for series in other.list {
+            guard let index = list.firstIndex(where: { $0.pool == series.pool && $0.backend == series.backend }) else {
+                list.append(series)
                 continue
             }
-            list[index].points = Self.sum(list[index].points, course.points)
+            list[index].points = Self.sum(list[index].points, series.points)
         }
     }
 
     /// Removes a step and all later ones.
-    package mutating func cut(from step: UInt64) {
+    package mutating func truncate(from step: UInt64) {
         for index in list.indices { list[index].points.removeAll { $0.step >= step } }
     }
 
@@ -55,7 +55,7 @@ package struct TimeSeriesSet: Sendable, Equatable {
         var (one, other) = (one[...], other[...])
         while let first = one.first, let second = other.first {
             if first.step == second.step {
-                sum.append(.init(step: first.step, tally: first.tally + second.tally))
+                sum.append(.init(step: first.step, counters: first.counters + second.counters))
                 one.removeFirst()
                 other.removeFirst()
             } else if first.step < second.step {
@@ -76,8 +76,8 @@ extension TrafficTimeSeries: Packable {
     package init() { self.init(.node) }
 
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&pool)
-        packer.text(&backend)
+        packer.string(&pool)
+        packer.string(&backend)
         packer.list(&points)
     }
 }
@@ -85,6 +85,6 @@ extension TrafficTimeSeries: Packable {
 extension TrafficTimeSeries.Point: Packable {
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&step)
-        tally.pack(&packer)
+        counters.pack(&packer)
     }
 }

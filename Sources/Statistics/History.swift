@@ -44,10 +44,10 @@ package struct TrafficHistory: Sendable {
 
     private var steps: [Step] = []
     /// Sorted by ID.
-    private var stays: [Lifetime] = []
-    private var nextStay = 0
+    private var lifetimes: [Lifetime] = []
+    private var nextLifetime = 0
     /// The node and pool subjects, by lifetime ID.
-    private var heads: [Int: TrafficSubject] = [:]
+    private var topLevelSubjects: [Int: TrafficSubject] = [:]
     /// The most recent subjects and their lifetime IDs.
     private var present: (subjects: TrafficSubjectList, stays: [Int])?
 
@@ -57,7 +57,7 @@ package struct TrafficHistory: Sendable {
     package var last: UInt64? { steps.last?.number }
 
     /// Bytes that the steps and their subjects take.
-    var byteCount: Int { steps.reduce(stays.count * MemoryLayout<Lifetime>.stride) { $0 + $1.bytes.count } }
+    var byteCount: Int { steps.reduce(lifetimes.count * MemoryLayout<Lifetime>.stride) { $0 + $1.bytes.count } }
 
     /// Adds the traffic of a step.
     ///
@@ -70,42 +70,42 @@ package struct TrafficHistory: Sendable {
         if let last, last > number { removeSteps(after: number) }
         guard last != number else { return }
         if steps.count >= Self.stepsMax { steps.removeFirst(steps.count - Self.stepsMax + 1) }
-        let numbers = present.flatMap { $0.subjects === subjects ? $0.stays : nil } ?? note(subjects, at: number)
+        let numbers = present.flatMap { $0.subjects === subjects ? $0.stays : nil } ?? updateLifetimes(subjects, at: number)
         present = (subjects, numbers)
         let row = CounterRow(entries: zip(numbers, tallies).filter { $0.1 != TrafficStats() }.sorted { $0.0 < $1.0 })
         steps.append(Step(number: number, bytes: Packer.bytes(row)))
         let oldest = steps[0].number
-        removeStays { $0.end <= oldest }
+        removeLifetimes { $0.end <= oldest }
     }
 
     /// Ends the lifetimes of removed subjects and starts those of new ones.
     ///
     /// Returns the IDs of all current ones.
-    private mutating func note(_ subjects: TrafficSubjectList, at step: UInt64) -> [Int] {
-        var lasting = [Int: Int](minimumCapacity: subjects.recorded)
-        for index in stays.indices where stays[index].end == .max { lasting[stays[index].hash] = index }
-        let numbers = subjects.hashes.prefix(subjects.recorded).enumerated().map { place, hash in
-            if let index = lasting.removeValue(forKey: hash) { return stays[index].number }
-            defer { nextStay += 1 }
-            stays.append(Lifetime(number: nextStay, hash: hash, first: step))
-            if place < subjects.heads.count { heads[nextStay] = subjects.heads[place] }
-            return nextStay
+    private mutating func updateLifetimes(_ subjects: TrafficSubjectList, at step: UInt64) -> [Int] {
+        var lasting = [Int: Int](minimumCapacity: subjects.historyCount)
+        for index in lifetimes.indices where lifetimes[index].end == .max { lasting[lifetimes[index].hash] = index }
+        let numbers = subjects.hashes.prefix(subjects.historyCount).enumerated().map { position, hash in
+            if let index = lasting.removeValue(forKey: hash) { return lifetimes[index].number }
+            defer { nextLifetime += 1 }
+            lifetimes.append(Lifetime(number: nextLifetime, hash: hash, first: step))
+            if position < subjects.topLevel.count { topLevelSubjects[nextLifetime] = subjects.topLevel[position] }
+            return nextLifetime
         }
-        for index in lasting.values { stays[index].end = step }
+        for index in lasting.values { lifetimes[index].end = step }
         return numbers
     }
 
     private mutating func removeSteps(after number: UInt64) {
         steps.removeAll { $0.number > number }
         let end = last.map { $0 + 1 } ?? 0
-        removeStays { $0.first >= end }
-        for index in stays.indices { stays[index].end = min(stays[index].end, end) }
+        removeLifetimes { $0.first >= end }
+        for index in lifetimes.indices { lifetimes[index].end = min(lifetimes[index].end, end) }
         present = nil
     }
 
-    private mutating func removeStays(where isOver: (Lifetime) -> Bool) {
-        for stay in stays where isOver(stay) { heads[stay.number] = nil }
-        stays.removeAll(where: isOver)
+    private mutating func removeLifetimes(where isOver: (Lifetime) -> Bool) {
+        for lifetime in lifetimes where isOver(lifetime) { topLevelSubjects[lifetime.number] = nil }
+        lifetimes.removeAll(where: isOver)
     }
 
     /// Returns the time series of the node and its pools, or of one backend.
@@ -115,30 +115,30 @@ package struct TrafficHistory: Sendable {
     ///   - number: The last step that the caller already has.
     ///   - shift: The offset added to step numbers to compensate for clock skew.
     /// - Returns: The steps after `number`.
-    package func courses(of backend: TrafficSubject?, after number: UInt64, shift: Int64 = 0) -> TimeSeriesSet {
+    package func timeSeries(of backend: TrafficSubject?, after number: UInt64, shift: Int64 = 0) -> TimeSeriesSet {
         let hash = backend?.hashValue
-        let wanted = stays.compactMap { stay in
-            (backend == nil ? heads[stay.number] : stay.hash == hash ? backend : nil).map { (stay: stay, subject: $0) }
+        let wanted = lifetimes.compactMap { lifetime in
+            (backend == nil ? topLevelSubjects[lifetime.number] : lifetime.hash == hash ? backend : nil).map { (stay: lifetime, subject: $0) }
         }
         var indices: [TrafficSubject: Int] = [:]
-        var courses = TimeSeriesSet()
+        var result = TimeSeriesSet()
         for step in steps {
-            let place = Int64(clamping: step.number) &+ shift
-            guard place > 0, place > Int64(clamping: number) else { continue }
+            let position = Int64(clamping: step.number) &+ shift
+            guard position > 0, position > Int64(clamping: number) else { continue }
             let there = wanted.filter { $0.stay.first <= step.number && step.number < $0.stay.end }
             guard let last = there.last else { continue }
             var entries = CounterRow.entries(in: step.bytes, through: last.stay.number)[...]
-            for (stay, subject) in there {
+            for (lifetime, subject) in there {
                 if indices[subject] == nil {
-                    indices[subject] = courses.list.count
-                    courses.list.append(TrafficTimeSeries(subject))
+                    indices[subject] = result.list.count
+                    result.list.append(TrafficTimeSeries(subject))
                 }
-                entries = entries.drop { $0.stay < stay.number }
-                let tally = entries.first.flatMap { $0.stay == stay.number ? $0.tally : nil } ?? TrafficStats()
-                courses.list[indices[subject] ?? 0].points.append(.init(step: UInt64(place), tally: tally))
+                entries = entries.drop { $0.stay < lifetime.number }
+                let tally = entries.first.flatMap { $0.stay == lifetime.number ? $0.tally : nil } ?? TrafficStats()
+                result.list[indices[subject] ?? 0].points.append(.init(step: UInt64(position), counters: tally))
             }
         }
-        return courses
+        return result
     }
 }
 
@@ -149,20 +149,20 @@ private struct CounterRow: Packable {
     var lastWanted = Int.max
 
     mutating func pack(_ packer: inout Packer) {
-        var (count, stay) = (entries.count, 0)
+        var (count, lifetime) = (entries.count, 0)
         packer.number(&count)
         for index in 0..<count {
-            var (distance, tally) = packer.isReading ? (0, TrafficStats()) : (entries[index].stay - stay, entries[index].tally)
+            var (distance, tally) = packer.isReading ? (0, TrafficStats()) : (entries[index].stay - lifetime, entries[index].tally)
             packer.number(&distance)
-            stay += distance
-            guard stay <= lastWanted else { return }
+            lifetime += distance
+            guard lifetime <= lastWanted else { return }
             tally.pack(&packer)
-            if packer.isReading { entries.append((stay, tally)) }
+            if packer.isReading { entries.append((lifetime, tally)) }
         }
     }
 
-    static func entries(in bytes: [UInt8], through stay: Int) -> [(stay: Int, tally: TrafficStats)] {
-        var row = CounterRow(lastWanted: stay)
+    static func entries(in bytes: [UInt8], through lifetime: Int) -> [(stay: Int, tally: TrafficStats)] {
+        var row = CounterRow(lastWanted: lifetime)
         return Packer.read(bytes, into: &row) ? row.entries : []
     }
 }

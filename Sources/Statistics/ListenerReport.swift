@@ -25,7 +25,7 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     /// Local error responses and aborts before a pool was chosen, by reason.
     package var reasons: [String: Int] = [:]
     /// Redirects and fixed responses from routes, by status code.
-    package var answers: [String: Int] = [:]
+    package var localResponses: [String: Int] = [:]
     /// TLS handshakes that were completed; nil for a listener without certificates.
     package var handshakes: Int?
     /// TLS handshakes that failed, by reason.
@@ -33,7 +33,7 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     /// HTTP/3 packets by outcome.
     package var packets: [String: Int] = [:]
     /// The expiry of each CA's CRLs in Unix seconds, by CA name.
-    package var listEnds: [String: Int] = [:]
+    package var crlExpiries: [String: Int] = [:]
     /// The proxied connections by backend; empty unless this is a TCP listener.
     package var streams: [Streams] = []
     /// Nil unless this is a UDP listener.

@@ -2,9 +2,9 @@
 package struct StatisticsQuery: Packable, Sendable, Equatable {
     package enum Content: UInt8, Sendable {
         /// Requests a ``NodeReport``.
-        case numbers = 1
+        case report = 1
         /// Requests a ``Courses``.
-        case courses = 2
+        case timeSeries = 2
     }
 
     /// The raw content code.
@@ -26,7 +26,7 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
     package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, clock: UInt64 = 0) {
         code = content.rawValue
         pool = backend?.name
-        self.backend = backend?.part
+        self.backend = backend?.child
         self.after = after
         self.clock = clock
     }
@@ -42,8 +42,8 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&code)
-        packer.text(&pool)
-        packer.text(&backend)
+        packer.string(&pool)
+        packer.string(&backend)
         packer.number(&after)
         packer.number(&clock)
     }

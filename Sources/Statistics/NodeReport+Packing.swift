@@ -11,35 +11,35 @@ extension NodeReport: Packable {
         packer.list(&listeners)
         packer.list(&certificates)
         packer.list(&messages)
-        packer.list(&faults)
+        packer.list(&originErrors)
     }
 }
 
 extension PoolReport: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&name)
-        packer.text(&algorithm)
+        packer.string(&name)
+        packer.string(&algorithm)
         packer.number(&waiting)
         traffic.pack(&packer)
         packer.list(&backends)
-        packer.text(&origin)
+        packer.string(&origin)
     }
 }
 
 extension BackendReport: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&name)
-        packer.text(&entry)
-        packer.text(&address)
-        packer.text(&zone)
+        packer.string(&name)
+        packer.string(&entry)
+        packer.string(&address)
+        packer.string(&zone)
         packer.name(&state, unknown: .down)
-        packer.text(&reason)
+        packer.string(&reason)
         packer.number(&downSeconds)
         packer.number(&weight)
         packer.number(&configuredWeight)
-        packer.number(&warmth)
-        packer.optional(&weightDecision)
-        packer.optional(&drainInForce)
+        packer.number(&slowStartPercent)
+        packer.optional(&weightOverride)
+        packer.optional(&activeDrain)
         packer.flag(&keepsSessions)
         traffic.pack(&packer)
         packer.number(&lastSuccess)
@@ -50,7 +50,7 @@ extension BackendReport: Packable {
 extension BackendReport.ActiveOverride: Packable {
     /// An expiry of 0 seconds encodes "never".
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&origin)
+        packer.string(&origin)
         var seconds = expiresSeconds.map { max(1, UInt64(clamping: $0)) } ?? 0
         packer.number(&seconds)
         expiresSeconds = seconds == 0 ? nil : Double(seconds)
@@ -59,12 +59,12 @@ extension BackendReport.ActiveOverride: Packable {
 
 extension ListenerReport: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&name)
-        packer.text(&address)
-        packer.text(&kind)
+        packer.string(&name)
+        packer.string(&address)
+        packer.string(&kind)
         packer.flag(&isSecure)
         traffic.pack(&packer)
-        packer.text(&limit)
+        packer.string(&limit)
         packer.list(&routes)
         var counts = versions ?? []
         packer.list(&counts)
@@ -74,33 +74,33 @@ extension ListenerReport: Packable {
 
 extension ListenerReport.VersionCount: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&version)
+        packer.string(&version)
         packer.number(&requests)
     }
 }
 
 extension RouteReport: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&match)
-        packer.text(&target)
-        packer.text(&limit)
+        packer.string(&match)
+        packer.string(&target)
+        packer.string(&limit)
         traffic.pack(&packer)
     }
 }
 
 extension CertificateInUse: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&user)
-        packer.text(&file)
+        packer.string(&user)
+        packer.string(&file)
         packer.number(&expiry)
     }
 }
 
 extension OriginDiagnostic: Packable {
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&origin)
-        packer.text(&level)
-        packer.text(&text)
+        packer.string(&origin)
+        packer.string(&level)
+        packer.string(&text)
     }
 }
 
@@ -108,7 +108,7 @@ extension LoggedMessage: Packable {
     /// The member name is not packed, since the sender is known.
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&time)
-        packer.text(&level)
-        packer.text(&text)
+        packer.string(&level)
+        packer.string(&text)
     }
 }

@@ -21,11 +21,11 @@ extension NodeReport {
         merge(&listeners, other.listeners, by: \.name) { $0.add($1) }
         merge(&certificates, other.certificates, by: { $0.user + " " + $0.file }) { own, new in
             guard own.expiry != new.expiry else { return }
-            own.elsewhere = (own.elsewhere ?? []) + [.init(member: member, expiry: new.expiry)]
+            own.differingExpiries = (own.differingExpiries ?? []) + [.init(member: member, expiry: new.expiry)]
         }
         // Several hosts may report errors for the same container.
-        let known = Set(faults)
-        faults += other.faults.filter { !known.contains($0) }
+        let known = Set(originErrors)
+        originErrors += other.originErrors.filter { !known.contains($0) }
         for message in other.messages { add(message, of: member) }
         messages.sort { ($0.time, $0.member) < ($1.time, $1.member) }
         messages.removeFirst(max(0, messages.count - Self.messagesMax))
@@ -35,7 +35,7 @@ extension NodeReport {
     private mutating func add(_ message: LoggedMessage, of member: String) {
         let same = messages.lastIndex { known in
             abs(known.time - message.time) <= Self.eventSeconds && known.text == message.text
-                && known.member != member && known.also?.contains(member) != true
+                && known.member != member && known.otherMembers?.contains(member) != true
         }
         guard let same else {
             var message = message
@@ -43,7 +43,7 @@ extension NodeReport {
             messages.append(message)
             return
         }
-        messages[same].also = (messages[same].also ?? []) + [member]
+        messages[same].otherMembers = (messages[same].otherMembers ?? []) + [member]
     }
 }
 
@@ -53,10 +53,10 @@ extension PoolReport {
         traffic += other.traffic
         merge(&backends, other.backends, by: \.name) { own, new in
             own.traffic += new.traffic
-            if let sessions = new.sessions { own.sessions = own.sessions?.united(with: sessions) ?? sessions }
+            if let sessions = new.sessions { own.sessions = own.sessions?.merged(with: sessions) ?? sessions }
             own.lastSuccess = [own.lastSuccess, new.lastSuccess].compactMap(\.self).max()
             guard own.state != new.state else { return }
-            own.elsewhere = (own.elsewhere ?? []) + [.init(member: member, state: new.state, reason: new.down?.reason)]
+            own.differingStates = (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.down?.reason)]
         }
     }
 }

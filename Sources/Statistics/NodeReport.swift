@@ -13,7 +13,7 @@ package struct NodeReport: Sendable, Equatable {
     /// The last messages of the node's log, the oldest first.
     package var messages: [LoggedMessage] = []
     /// The problems in configuration from sources other than the file.
-    package var faults: [OriginDiagnostic] = []
+    package var originErrors: [OriginDiagnostic] = []
 
     // MARK: Local node only
 
@@ -28,7 +28,7 @@ package struct NodeReport: Sendable, Equatable {
     /// Diagnostic log lines dropped because the destination was too slow.
     package var droppedLogLines = 0
     /// Regex matches that exceeded their budget and were treated as no match.
-    package var expressionsGivenUp = 0
+    package var regexesOverBudget = 0
     /// Spans that a collector received.
     package var exportedSpans = 0
     /// Spans that were not exported, by reason.
@@ -47,9 +47,9 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
     /// The expiry in Unix seconds.
     package var expiry = 0
     /// The members whose certificate has a different expiry.
-    package var elsewhere: [DifferingExpiry]?
+    package var differingExpiries: [DifferingExpiry]?
 
-    private enum CodingKeys: String, CodingKey { case user, file, expiry, elsewhere }
+    private enum CodingKeys: String, CodingKey { case user, file, expiry, differingExpiries = "elsewhere" }
 
     package init() {}
 
@@ -90,14 +90,14 @@ package struct LoggedMessage: Sendable, Equatable, Codable {
     /// The member that logged it; empty until the reports of several members are summed up.
     package var member = ""
     /// Other members that logged the same at about that time.
-    package var also: [String]?
+    package var otherMembers: [String]?
     /// In seconds since 1970.
     package var time: Int64 = 0
     /// `notice`, `warning`, `error` or `critical`.
     package var level = ""
     package var text = ""
 
-    private enum CodingKeys: String, CodingKey { case member, also, time, level, text }
+    private enum CodingKeys: String, CodingKey { case member, otherMembers = "also", time, level, text }
 
     package init() {}
 

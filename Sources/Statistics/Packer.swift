@@ -20,7 +20,7 @@ package struct Packer: Sendable {
     /// Whether the packer decodes rather than encodes.
     package let isReading: Bool
     /// Whether the input was invalid.
-    package private(set) var isBroken = false
+    package private(set) var isMalformed = false
     /// The offset of the next byte to read.
     private(set) var position: Int
     /// The end offset of the record being read.
@@ -51,14 +51,14 @@ package struct Packer: Sendable {
     static func read(_ bytes: [UInt8], into value: inout some Packable) -> Bool {
         var packer = Packer(bytes, isReading: true)
         value.pack(&packer)
-        return !packer.isBroken
+        return !packer.isMalformed
     }
 
     /// Marks the input as malformed.
     ///
     /// Remaining fields keep their values.
     package mutating func fail() {
-        isBroken = true
+        isMalformed = true
         position = end
     }
 
@@ -67,12 +67,12 @@ package struct Packer: Sendable {
     /// Inlined because the generic conversions would dominate the cost.
     @inlinable
     package mutating func number<Number: FixedWidthInteger>(_ value: inout Number) {
-        if let read = wideNumber(UInt64(clamping: value)) { value = Number(clamping: read) }
+        if let read = varint(UInt64(clamping: value)) { value = Number(clamping: read) }
     }
 
     /// Writes a number, or returns the one that it reads.
     @usableFromInline
-    mutating func wideNumber(_ written: UInt64) -> UInt64? {
+    mutating func varint(_ written: UInt64) -> UInt64? {
         guard isReading else {
             var rest = written
             while rest >= 0x80 {
@@ -111,7 +111,7 @@ package struct Packer: Sendable {
     /// Packs a string.
     ///
     /// Invalid UTF-8 is replaced when decoding.
-    package mutating func text(_ value: inout String) {
+    package mutating func string(_ value: inout String) {
         var length = value.utf8.count
         guard isReading else {
             number(&length)
@@ -140,7 +140,7 @@ package struct Packer: Sendable {
         position += length
     }
 
-    package mutating func texts(_ values: inout [String]) {
+    package mutating func strings(_ values: inout [String]) {
         var records = values.map { PackedString(text: $0) }
         list(&records)
         values = records.map(\.text)
@@ -149,9 +149,9 @@ package struct Packer: Sendable {
     /// Packs an optional string.
     ///
     /// An empty string decodes as nil.
-    package mutating func text(_ value: inout String?) {
+    package mutating func string(_ value: inout String?) {
         var text = value ?? ""
-        self.text(&text)
+        self.string(&text)
         value = text.isEmpty ? nil : text
     }
 
@@ -160,7 +160,7 @@ package struct Packer: Sendable {
     /// Unrecognized values decode as `unknown`.
     package mutating func name<Value: RawRepresentable<String>>(_ value: inout Value, unknown: Value) {
         var name = value.rawValue
-        text(&name)
+        string(&name)
         value = Value(rawValue: name) ?? unknown
     }
 
@@ -184,7 +184,7 @@ package struct Packer: Sendable {
         guard count <= (end - position) / Self.lengthSize else { return fail() }
         list = []
         list.reserveCapacity(count)
-        for _ in 0..<count where !isBroken {
+        for _ in 0..<count where !isMalformed {
             var element = Element()
             record { element.pack(&$0) }
             list.append(element)
@@ -213,7 +213,7 @@ package struct Packer: Sendable {
         body(&self)
         position = end
         end = outerEnd
-        if isBroken { position = end }
+        if isMalformed { position = end }
     }
 }
 
@@ -221,7 +221,7 @@ package struct Packer: Sendable {
 private struct PackedString: Packable {
     var text = ""
 
-    mutating func pack(_ packer: inout Packer) { packer.text(&text) }
+    mutating func pack(_ packer: inout Packer) { packer.string(&text) }
 }
 
 /// An empty request or response.

@@ -1,6 +1,6 @@
 package struct PoolReport: Sendable, Equatable {
     /// The backend name under which the counters of all removed backends are listed.
-    package static let formerBackends = "(former)"
+    package static let removedBackendsLabel = "(former)"
 
     package var name = ""
     /// The load balancing algorithm, as named in the configuration.
@@ -10,7 +10,7 @@ package struct PoolReport: Sendable, Equatable {
     /// The backends in list order, followed by removed ones with requests in flight.
     package var backends: [BackendReport] = []
     /// Whether a cluster query wants only backend counts by state.
-    package var areBackendsLeftOut = false
+    package var omitsBackends = false
     /// The number of queued requests.
     package var waiting = 0
     /// The traffic as clients see it, counting each request once regardless of retries.
@@ -23,13 +23,13 @@ package struct PoolReport: Sendable, Equatable {
     /// The service discovery sources, such as files and DNS names; nil if an older node does not report them.
     package var sources: [Source]?
     /// The counters of removed backends, which keep the pool's totals monotonic.
-    package var former = BackendReport.Counts()
+    package var removedCounts = BackendReport.Counts()
     /// Responses by status code.
     package var responses: [String: Int] = [:]
     /// Local error responses and aborted requests, by reason.
     package var reasons: [String: Int] = [:]
     /// Rejected backend responses, by the rule they violated.
-    package var faults: [String: Int] = [:]
+    package var invalidResponses: [String: Int] = [:]
     /// Seconds from the end of a request's head to the end of its response.
     package var duration = Histogram()
     /// Request body bytes.
@@ -42,7 +42,7 @@ package struct PoolReport: Sendable, Equatable {
     package var mirrors = 0
     package var mirrorsDropped = 0
     /// Retries that the pool's budget or limit forbade.
-    package var retriesRefused = 0
+    package var retriesRejected = 0
 
     package init() {}
 

@@ -38,25 +38,25 @@ package struct TrafficRateMeter: Sendable {
     /// The window over which rates are measured.
     ///
     /// A shorter one would be too noisy.
-    private static let span = Duration.seconds(5)
+    private static let window = Duration.seconds(5)
     /// How much shorter the window may be, to allow for sampling jitter.
     private static let tolerance = Duration.milliseconds(500)
 
-    private var readings: [CounterSample] = []
+    private var samples: [CounterSample] = []
     /// The current traffic per minute, in the order of the last sample's subjects.
-    package private(set) var present = PackedTrafficStats()
+    package private(set) var currentRates = PackedTrafficStats()
 
     package init() {}
 
-    package var last: CounterSample? { readings.last }
+    package var last: CounterSample? { samples.last }
 
-    package mutating func add(_ reading: CounterSample) {
+    package mutating func add(_ sample: CounterSample) {
         // Only the newest sample outside the window is needed.
-        let start = readings.lastIndex { reading.time - $0.time >= Self.span - Self.tolerance } ?? 0
-        readings.removeFirst(min(start, readings.count))
-        present =
-            readings.first.map { reading.perMinute(since: $0) } ?? PackedTrafficStats(reading.counts.lazy.map { _ in TrafficStats() })
-        readings.append(reading)
+        let start = samples.lastIndex { sample.time - $0.time >= Self.window - Self.tolerance } ?? 0
+        samples.removeFirst(min(start, samples.count))
+        currentRates =
+            samples.first.map { sample.perMinute(since: $0) } ?? PackedTrafficStats(sample.counts.lazy.map { _ in TrafficStats() })
+        samples.append(sample)
     }
 
     /// Adds the counts of a whole report.
@@ -67,8 +67,8 @@ package struct TrafficRateMeter: Sendable {
     }
 
     /// Replaces the counters in the most recently added report with the current rates.
-    package func putRates(into report: inout NodeReport) {
-        var rates = present.makeIterator()
+    package func applyRates(into report: inout NodeReport) {
+        var rates = currentRates.makeIterator()
         report.visitTraffic { _, traffic in traffic = rates.next() ?? TrafficStats() }
     }
 }
@@ -84,7 +84,7 @@ package struct CounterSampleBuilder: Sendable {
 
     fileprivate var subjects: TrafficSubjectList {
         let recorded = hashes[...TrafficSubject.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
-        return TrafficSubjectList(hashes: hashes.flatMap(\.self), heads: [.node] + pools, recorded: recorded)
+        return TrafficSubjectList(hashes: hashes.flatMap(\.self), topLevel: [.node] + pools, historyCount: recorded)
     }
 
     /// Adds the next pools.

@@ -5,12 +5,12 @@
 package struct SessionCount: Sendable, Equatable {
     private static let bits = 4_096
     /// A count received from another process without its bitmap.
-    private var told = 0
+    private var reported = 0
     private var words: [UInt64] = []
 
     package init() {}
 
-    package init(told: Int) { self.told = told }
+    package init(reported: Int) { self.reported = reported }
 
     /// Records a session by its uniformly distributed hash.
     package mutating func insert(_ key: UInt64) {
@@ -18,15 +18,15 @@ package struct SessionCount: Sendable, Equatable {
         words[Int(key >> 6) % words.count] |= 1 << (key & 63)
     }
 
-    package func united(with other: SessionCount) -> SessionCount {
+    package func merged(with other: SessionCount) -> SessionCount {
         guard !words.isEmpty, !other.words.isEmpty else { return words.isEmpty ? other : self }
         var union = self
         union.words = zip(words, other.words).map { $0 | $1 }
         return union
     }
 
-    package var number: Int {
-        guard !words.isEmpty else { return told }
+    package var estimate: Int {
+        guard !words.isEmpty else { return reported }
         let count = words.reduce(0) { $0 + $1.nonzeroBitCount }
         // Sum the expected number of keys needed to set each additional bit.
         let keys = (0..<count).reduce(0) { $0 + Double(Self.bits) / Double(Self.bits - $1) }
@@ -45,7 +45,7 @@ extension SessionCount: Packable {
 /// The distinct sticky sessions of the current and previous minute.
 package struct RecentSessions: Sendable, Equatable {
     private var minute: UInt32 = 0
-    private var present = SessionCount()
+    private var current = SessionCount()
     private var previous = SessionCount()
 
     package init() {}
@@ -54,22 +54,22 @@ package struct RecentSessions: Sendable, Equatable {
     ///
     /// `now` is in Unix seconds.
     package mutating func insert(_ key: UInt64, now: UInt32) {
-        turn(to: now / 60)
-        present.insert(key)
+        rotate(to: now / 60)
+        current.insert(key)
     }
 
     /// Returns the recent sessions, or nil if there were none.
     package func count(now: UInt32) -> SessionCount? {
         var copy = self
-        copy.turn(to: now / 60)
-        let count = copy.present.united(with: copy.previous)
-        return count.number > 0 ? count : nil
+        copy.rotate(to: now / 60)
+        let count = copy.current.merged(with: copy.previous)
+        return count.estimate > 0 ? count : nil
     }
 
-    private mutating func turn(to minute: UInt32) {
+    private mutating func rotate(to minute: UInt32) {
         guard minute != self.minute else { return }
-        previous = minute == self.minute &+ 1 ? present : SessionCount()
-        present = SessionCount()
+        previous = minute == self.minute &+ 1 ? current : SessionCount()
+        current = SessionCount()
         self.minute = minute
     }
 }

@@ -4,7 +4,7 @@ extension TrafficStats: Codable {
         case failures = "failures_per_second"
         case inFlight = "in_flight"
         case median = "p50_seconds"
-        case slowest = "p99_seconds"
+        case p99 = "p99_seconds"
     }
 
     package init(from decoder: any Decoder) throws {
@@ -14,7 +14,7 @@ extension TrafficStats: Codable {
             failuresPerSecond: try container.decode(Double.self, forKey: .failures),
             inFlight: try container.decode(UInt32.self, forKey: .inFlight),
             median: try container.decodeIfPresent(Double.self, forKey: .median),
-            slowest: try container.decodeIfPresent(Double.self, forKey: .slowest)
+            p99: try container.decodeIfPresent(Double.self, forKey: .p99)
         )
     }
 
@@ -25,7 +25,7 @@ extension TrafficStats: Codable {
         try container.encode(failuresPerSecond, forKey: .failures)
         try container.encode(inFlight, forKey: .inFlight)
         try container.encodeIfPresent(median.map(Self.rounded), forKey: .median)
-        try container.encodeIfPresent(slowest.map(Self.rounded), forKey: .slowest)
+        try container.encodeIfPresent(p99.map(Self.rounded), forKey: .p99)
     }
 
     /// Requests per second, rounded to two decimals.
@@ -49,7 +49,7 @@ package struct TimeSeriesDocument: Encodable {
         var failures: [Double]
         var inFlight: [UInt32]
         var median: [Double?]
-        var slowest: [Double?]
+        var p99: [Double?]
 
         enum CodingKeys: String, CodingKey {
             case pool, backend, times
@@ -57,7 +57,7 @@ package struct TimeSeriesDocument: Encodable {
             case failures = "failures_per_second"
             case inFlight = "in_flight"
             case median = "p50_seconds"
-            case slowest = "p99_seconds"
+            case p99 = "p99_seconds"
         }
     }
 
@@ -70,17 +70,17 @@ package struct TimeSeriesDocument: Encodable {
     }
 
     package init(_ courses: TimeSeriesSet) {
-        self.courses = courses.list.map { course in
-            let tallies = course.points.map(\.tally)
+        self.courses = courses.list.map { series in
+            let tallies = series.points.map(\.counters)
             return Entry(
-                pool: course.pool,
-                backend: course.backend,
-                times: course.points.map { ($0.step &+ 1) &* UInt64(TrafficHistory.stepSeconds) },
+                pool: series.pool,
+                backend: series.backend,
+                times: series.points.map { ($0.step &+ 1) &* UInt64(TrafficHistory.stepSeconds) },
                 requests: tallies.map(\.requestsPerSecond),
                 failures: tallies.map(\.failuresPerSecond),
                 inFlight: tallies.map(\.inFlight),
                 median: tallies.map(\.median),
-                slowest: tallies.map(\.slowest)
+                p99: tallies.map(\.p99)
             )
         }
     }

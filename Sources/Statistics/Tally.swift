@@ -18,16 +18,16 @@ package struct TrafficStats: Sendable, Equatable {
     /// In microseconds, or 0 if unknown.
     private struct Percentiles: Equatable {
         var median: UInt32 = 0
-        var slowest: UInt32 = 0
+        var p99: UInt32 = 0
     }
 
     /// The index of the first bucket in the packed format.
-    private static let firstPacked = 3
+    private static let packedBucketOffset = 3
 
     package var requests: UInt32 = 0
     package var failures: UInt32 = 0
     package var inFlight: UInt32 = 0
-    private var stated = Percentiles()
+    private var decodedPercentiles = Percentiles()
     /// Request counts per duration bucket, including the overflow bucket; empty if all are 0.
     private var durations: [UInt32] = []
 
@@ -67,7 +67,7 @@ package struct TrafficStats: Sendable, Equatable {
         sum.failures &+= other.failures
         sum.inFlight &+= other.inFlight
         // Buckets can be summed, but percentiles cannot.
-        sum.stated = Percentiles()
+        sum.decodedPercentiles = Percentiles()
         if !other.durations.isEmpty { sum.durations = durations { [sum] in sum.count(of: $0) &+ other.durations[$0] } }
     }
 
@@ -100,20 +100,20 @@ package struct TrafficStats: Sendable, Equatable {
         failuresPerSecond: Double = 0,
         inFlight: UInt32 = 0,
         median: Double? = nil,
-        slowest: Double? = nil
+        p99: Double? = nil
     ) {
         func number(_ value: Double) -> UInt32 { UInt32(min(max(0, value), 4e9).rounded()) }
         self.requests = number(requestsPerSecond * 60)
         self.failures = number(failuresPerSecond * 60)
         self.inFlight = inFlight
-        stated.median = number((median ?? 0) * 1_000_000)
-        stated.slowest = number((slowest ?? 0) * 1_000_000)
+        decodedPercentiles.median = number((median ?? 0) * 1_000_000)
+        decodedPercentiles.p99 = number((p99 ?? 0) * 1_000_000)
     }
 
     /// The median duration in seconds, if known.
-    package var median: Double? { duration(of: 0.5) ?? Self.seconds(stated.median) }
+    package var median: Double? { duration(of: 0.5) ?? Self.seconds(decodedPercentiles.median) }
     /// The 99th percentile duration in seconds, if known.
-    package var slowest: Double? { duration(of: 0.99) ?? Self.seconds(stated.slowest) }
+    package var p99: Double? { duration(of: 0.99) ?? Self.seconds(decodedPercentiles.p99) }
 
     private static func seconds(_ microseconds: UInt32) -> Double? {
         microseconds == 0 ? nil : Double(microseconds) / 1_000_000
@@ -123,11 +123,11 @@ package struct TrafficStats: Sendable, Equatable {
     ///
     /// - Parameter quantile: A fraction such as 0.99.
     /// - Returns: Seconds, or nil if no durations were recorded.
-    package func duration(of part: Double) -> Double? {
+    package func duration(of quantile: Double) -> Double? {
         let counts = durations.map { Double($0) }
         let all = counts.reduce(0, +)
         guard all > 0 else { return nil }
-        var rest = all * part
+        var rest = all * quantile
         for (index, count) in counts.enumerated() where count > 0 {
             guard rest > count else {
                 let from = index == 0 ? 0 : Double(Self.bounds[index - 1])
@@ -149,13 +149,13 @@ extension TrafficStats: Packable {
         var first: UInt32 = 0
         var count: UInt32 = 0
         if let low = durations.firstIndex(where: { $0 != 0 }), let high = durations.lastIndex(where: { $0 != 0 }) {
-            first = UInt32(Self.firstPacked + low)
+            first = UInt32(Self.packedBucketOffset + low)
             count = UInt32(high - low + 1)
         }
         packer.number(&first)
         packer.number(&count)
         guard count > 0 else { return }
-        let low = Int(first) - Self.firstPacked
+        let low = Int(first) - Self.packedBucketOffset
         guard low >= 0, low + Int(count) <= Self.bounds.count + 1 else { return packer.fail() }
         if packer.isReading { durations = Array(repeating: 0, count: Self.bounds.count + 1) }
         for bound in low..<low + Int(count) {

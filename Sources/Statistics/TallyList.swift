@@ -12,21 +12,21 @@ package struct PackedTrafficStats: Sequence, Sendable {
 
         package mutating func next() -> TrafficStats? {
             guard reader.position < reader.bytes.count else { return nil }
-            var tally = TrafficStats()
-            tally.pack(&reader)
-            return tally
+            var counters = TrafficStats()
+            counters.pack(&reader)
+            return counters
         }
     }
 
     init() {}
 
-    package init(_ tallies: some Sequence<TrafficStats>) {
-        for tally in tallies { append(tally) }
+    package init(_ elements: some Sequence<TrafficStats>) {
+        for counters in elements { append(counters) }
     }
 
     init(joining lists: [PackedTrafficStats]) { writer = Packer(lists.flatMap(\.writer.bytes), isReading: false) }
 
-    mutating func append(_ tally: consuming TrafficStats) { tally.pack(&writer) }
+    mutating func append(_ counters: consuming TrafficStats) { counters.pack(&writer) }
 
     package func makeIterator() -> Iterator { Iterator(reader: Packer(writer.bytes, isReading: true)) }
 

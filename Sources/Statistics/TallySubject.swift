@@ -14,14 +14,14 @@ package struct TrafficSubject: Hashable, Sendable {
     /// The name of the pool or of the listener; empty for the node.
     package var name: String
     /// The name of the backend, or the number of the route; empty for all others.
-    package var part: String
+    package var child: String
 
     package static let node = TrafficSubject(.node)
 
-    package init(_ kind: Kind, _ name: String = "", _ part: String = "") {
+    package init(_ kind: Kind, _ name: String = "", _ child: String = "") {
         self.kind = kind
         self.name = name
-        self.part = part
+        self.child = child
     }
 }
 
@@ -32,11 +32,11 @@ package final class TrafficSubjectList: Sendable {
     /// Their names would take far more memory.
     let hashes: [Int]
     /// The leading subjects: the node and its pools.
-    let heads: [TrafficSubject]
+    let topLevel: [TrafficSubject]
     /// The number of leading subjects that have a history.
-    let recorded: Int
+    let historyCount: Int
 
-    init(hashes: [Int], heads: [TrafficSubject], recorded: Int) {
-        (self.hashes, self.heads, self.recorded) = (hashes, heads, recorded)
+    init(hashes: [Int], topLevel: [TrafficSubject], historyCount: Int) {
+        (self.hashes, self.topLevel, self.historyCount) = (hashes, topLevel, historyCount)
     }
 }

@@ -23,9 +23,9 @@ package final class SharedAcceptor: Sendable {
         /// Whether this process accepts its share of connections.
         ///
         /// If not, it accepts only those left unclaimed for a while.
-        package var takesPart: @Sendable () -> Bool = { true }
+        package var shouldAccept: @Sendable () -> Bool = { true }
         /// Whether one more connection can be served; if not, this is called again a millisecond later.
-        package var hasRoom: @Sendable () -> Bool = { true }
+        package var hasCapacity: @Sendable () -> Bool = { true }
         /// A connection was accepted; its descriptor, which is in blocking mode, now belongs to the hook.
         package var accepted: @Sendable (CInt) -> Void
         /// Accepting failed with this `errno`, because descriptors or memory have run out; it is tried again.
@@ -40,12 +40,12 @@ package final class SharedAcceptor: Sendable {
     }
 
     /// Milliseconds until ``Hooks/hasCapacity`` is called again after it returned false.
-    private static let roomPause: CInt = 1
+    private static let capacityRetryDelay: CInt = 1
     /// Milliseconds between two checks of the queue: a process may have been woken for a connection and ended before it accepted
     /// it.
-    private static let lookPause: CInt = 100
+    private static let pollInterval: CInt = 100
     /// Milliseconds between two attempts while descriptors or memory have run out.
-    private static let exhaustionPause: CInt = 100
+    private static let exhaustionRetryDelay: CInt = 100
     /// Microseconds that an accept may block.
     private static let blockingMax = 10_000
 
@@ -92,7 +92,7 @@ package final class SharedAcceptor: Sendable {
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         let acceptor = SharedAcceptor(
             socket: socket,
-            waitMax: isShared ? Self.lookPause : -1,
+            waitMax: isShared ? Self.pollInterval : -1,
             poller: poller,
             stopPipe: (ends[0], ends[1]),
             hooks: hooks
@@ -171,11 +171,11 @@ package final class SharedAcceptor: Sendable {
 
     private func run() {
         while !self.isStopped.load(ordering: .acquiring) {
-            guard self.hooks.hasRoom() else {
-                self.pause(milliseconds: Self.roomPause)
+            guard self.hooks.hasCapacity() else {
+                self.pause(milliseconds: Self.capacityRetryDelay)
                 continue
             }
-            let found = self.hooks.takesPart() ? self.waitInLine() : self.lookForLeftOvers()
+            let found = self.hooks.shouldAccept() ? self.waitExclusively() : self.pollForUnclaimed()
             var failure: CInt?
             switch found {
             case .connection: failure = self.accept()
@@ -186,7 +186,7 @@ package final class SharedAcceptor: Sendable {
             case nil: break
             case EMFILE, ENFILE, ENOBUFS, ENOMEM:
                 self.hooks.exhausted(failure ?? 0)
-                self.pause(milliseconds: Self.exhaustionPause)
+                self.pause(milliseconds: Self.exhaustionRetryDelay)
             case .some(let code):
                 // Checked first, since stopping may have caused the failure.
                 if !self.isStopped.load(ordering: .acquiring) { self.hooks.broken(code) }
@@ -196,7 +196,7 @@ package final class SharedAcceptor: Sendable {
     }
 
     /// Joins the kernel's wait queue until this process is woken for a connection, and leaves the queue.
-    private func waitInLine() -> PollResult {
+    private func waitExclusively() -> PollResult {
         // A newly added watch is last in the queue, and immediately reports connections that are waiting already.
         var event = clinux_event(events: CLINUX_READABLE | CLINUX_EXCLUSIVE, data: UInt64(self.socket))
         guard clinux_epoll_control(self.poller, CLINUX_WATCH, self.socket, &event) == 0 else { return .broken(errno) }
@@ -207,7 +207,7 @@ package final class SharedAcceptor: Sendable {
             guard events[index].events == CLINUX_READABLE else { return .broken(EBADF) }
             // Recheck both, since they may have changed during the wait. If this process declines, another finds the
             // connection on its next poll.
-            return self.hooks.takesPart() && self.hooks.hasRoom() ? .connection : .nothing
+            return self.hooks.shouldAccept() && self.hooks.hasCapacity() ? .connection : .nothing
         }
         return .nothing
     }
@@ -215,15 +215,15 @@ package final class SharedAcceptor: Sendable {
     /// Polls the accept queue twice.
     ///
     /// A connection that is there both times has not been claimed by another process.
-    private func lookForLeftOvers() -> PollResult {
-        let first = self.look()
+    private func pollForUnclaimed() -> PollResult {
+        let first = self.pollQueue()
         if case .broken = first { return first }
-        self.pause(milliseconds: Self.lookPause)
+        self.pause(milliseconds: Self.pollInterval)
         guard case .connection = first, !self.isStopped.load(ordering: .acquiring) else { return .nothing }
-        return self.look()
+        return self.pollQueue()
     }
 
-    private func look() -> PollResult {
+    private func pollQueue() -> PollResult {
         var waiting = pollfd(fd: self.socket, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, 0) > 0 else { return .nothing }
         return waiting.revents == Int16(POLLIN) ? .connection : .broken(EBADF)

@@ -10,11 +10,11 @@ package enum Console {
 
     /// Writes a line to standard output.
     package static func print(_ line: String) {
-        write(TextSanitizer.of(line) + "\n", to: STDOUT_FILENO)
+        write(TextSanitizer.sanitize(line) + "\n", to: STDOUT_FILENO)
     }
 
     /// Writes an unescaped line to stdout, and returns whether it was written completely.
-    package static func deliver(_ line: String) -> Bool {
+    package static func printChecked(_ line: String) -> Bool {
         write(line + "\n", to: STDOUT_FILENO)
     }
 
@@ -25,12 +25,12 @@ package enum Console {
 
     /// Writes a line to standard error.
     package static func printError(_ line: String) {
-        write(TextSanitizer.of(line) + "\n", to: STDERR_FILENO)
+        write(TextSanitizer.sanitize(line) + "\n", to: STDERR_FILENO)
     }
 
     /// Writes lines to stderr in one batch, since there may be thousands.
     package static func printErrors(_ lines: [String]) {
-        write(lines.map { TextSanitizer.of($0) + "\n" }.joined(), to: STDERR_FILENO)
+        write(lines.map { TextSanitizer.sanitize($0) + "\n" }.joined(), to: STDERR_FILENO)
     }
 
     @discardableResult

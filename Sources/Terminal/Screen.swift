@@ -3,26 +3,26 @@ import Glibc
 /// Full-screen terminal mode, with the alternate screen buffer and unbuffered key input.
 package enum Screen {
     /// The terminal settings to restore, or nil if stdin is not a terminal.
-    nonisolated(unsafe) private static var former: termios?
+    nonisolated(unsafe) private static var savedMode: termios?
 
     package static func enter() {
         Console.write("\u{1B}[?1049h\u{1B}[?25l")
         var mode = termios()
         guard tcgetattr(STDIN_FILENO, &mode) == 0 else { return }
-        former = mode
+        savedMode = mode
         mode.c_lflag &= ~tcflag_t(ICANON | ECHO)
         tcsetattr(STDIN_FILENO, TCSANOW, &mode)
     }
 
     package static func leave() {
-        if var former { tcsetattr(STDIN_FILENO, TCSANOW, &former) }
-        former = nil
+        if var savedMode { tcsetattr(STDIN_FILENO, TCSANOW, &savedMode) }
+        savedMode = nil
         Console.write("\u{1B}[?25h\u{1B}[?1049l")
     }
 
     /// Whether q was pressed since the last check.
-    package static var isLeaveWanted: Bool {
-        guard former != nil else { return false }
+    package static var isQuitRequested: Bool {
+        guard savedMode != nil else { return false }
         var wanted = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
         while poll(&wanted, 1, 0) == 1, wanted.revents & Int16(POLLIN) != 0 {
             var key: UInt8 = 0

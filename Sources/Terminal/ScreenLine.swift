@@ -14,7 +14,7 @@ package struct ScreenLine: Equatable {
     package var style: Style
 
     package init(text: String, style: Style = .plain) {
-        self.text = TextSanitizer.of(text)
+        self.text = TextSanitizer.sanitize(text)
         self.style = style
     }
 

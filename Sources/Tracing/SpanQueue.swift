@@ -5,11 +5,11 @@ package struct SpanQueue: Sendable {
     /// The result of an export request.
     package enum Outcome: Sendable, Equatable {
         /// The collector accepted the request, except for this many spans.
-        case taken(refused: Int)
+        case accepted(rejected: Int)
         /// The collector rejected the request permanently.
-        case refused
+        case rejected
         /// The request can be retried, after `Retry-After` seconds if given.
-        case postponed(seconds: Int?)
+        case retryable(seconds: Int?)
     }
 
     /// The numbers of spans by result.
@@ -17,7 +17,7 @@ package struct SpanQueue: Sendable {
         /// Spans that a collector has accepted.
         package var exported: UInt64 = 0
         /// Spans that a collector has rejected.
-        package var refused: UInt64 = 0
+        package var rejected: UInt64 = 0
         /// Spans dropped because the queue was full or shutdown ran out of time.
         package var dropped: UInt64 = 0
     }
@@ -29,17 +29,17 @@ package struct SpanQueue: Sendable {
     /// The initial and maximum retry delay in seconds.
     ///
     /// It doubles with each failure.
-    private static let pauses: (first: Double, longest: Double) = (1, 60)
+    private static let backoff: (first: Double, longest: Double) = (1, 60)
     /// The longest `Retry-After` that is honored, in seconds.
-    private static let pauseMax = 600.0
+    private static let retryAfterMax = 600.0
 
     /// The numbers of spans so far.
     package private(set) var counts = Counts()
     /// The maximum number of queued bytes.
-    package var limit: Int { didSet { self.makeRoom() } }
+    package var limit: Int { didSet { self.dropOverflow() } }
     /// Oldest first.
     private var batches: [SpanBatch] = []
-    private var waiting = 0
+    private var queuedBytes = 0
     /// The number of consecutive failed exports.
     private var failures = 0
     private var nextTry = 0.0
@@ -53,15 +53,15 @@ package struct SpanQueue: Sendable {
     /// When there is no room, the oldest are dropped, since people mostly look for recent traces.
     package mutating func add(_ batch: SpanBatch) {
         self.batches.append(batch)
-        self.waiting += batch.bytes.count
-        self.makeRoom()
+        self.queuedBytes += batch.bytes.count
+        self.dropOverflow()
     }
 
-    private mutating func makeRoom() {
-        guard self.waiting > self.limit else { return }
+    private mutating func dropOverflow() {
+        guard self.queuedBytes > self.limit else { return }
         var count = 0
-        while self.waiting > self.limit, count < self.batches.count {
-            self.waiting -= self.batches[count].bytes.count
+        while self.queuedBytes > self.limit, count < self.batches.count {
+            self.queuedBytes -= self.batches[count].bytes.count
             self.counts.dropped += UInt64(self.batches[count].count)
             count += 1
         }
@@ -78,41 +78,41 @@ package struct SpanQueue: Sendable {
             size += batch.bytes.count
             return size <= Self.messageSize
         }.count
-        let taken = Array(self.batches.prefix(max(1, count)))
-        self.batches.removeFirst(taken.count)
-        self.waiting -= taken.reduce(0) { $0 + $1.bytes.count }
-        return taken
+        let accepted = Array(self.batches.prefix(max(1, count)))
+        self.batches.removeFirst(accepted.count)
+        self.queuedBytes -= accepted.reduce(0) { $0 + $1.bytes.count }
+        return accepted
     }
 
     /// Records the result of an export request.
-    package mutating func settle(_ message: [SpanBatch], _ outcome: Outcome, now: Double) {
+    package mutating func complete(_ message: [SpanBatch], _ outcome: Outcome, now: Double) {
         let count = message.reduce(0) { $0 + $1.count }
         switch outcome {
-        case .taken(let refused):
-            let refused = min(max(0, refused), count)
-            self.counts.exported += UInt64(count - refused)
-            self.counts.refused += UInt64(refused)
+        case .accepted(let rejected):
+            let rejected = min(max(0, rejected), count)
+            self.counts.exported += UInt64(count - rejected)
+            self.counts.rejected += UInt64(rejected)
             self.failures = 0
-        case .refused:
-            self.counts.refused += UInt64(count)
+        case .rejected:
+            self.counts.rejected += UInt64(count)
             self.failures = 0
-        case .postponed(let seconds):
-            let pause = min(Self.pauses.longest, Self.pauses.first * Double(1 << min(self.failures, 10)))
+        case .retryable(let seconds):
+            let delay = min(Self.backoff.longest, Self.backoff.first * Double(1 << min(self.failures, 10)))
             self.failures += 1
-            self.nextTry = now + (seconds.map { min(Self.pauseMax, max(0, Double($0))) } ?? pause)
+            self.nextTry = now + (seconds.map { min(Self.retryAfterMax, max(0, Double($0))) } ?? delay)
             self.batches.insert(contentsOf: message, at: 0)
-            self.waiting += message.reduce(0) { $0 + $1.bytes.count }
-            self.makeRoom()
+            self.queuedBytes += message.reduce(0) { $0 + $1.bytes.count }
+            self.dropOverflow()
         }
     }
 
     /// Clears the backoff, since the collector may have changed.
-    package mutating func hurry() { (self.failures, self.nextTry) = (0, 0) }
+    package mutating func resetBackoff() { (self.failures, self.nextTry) = (0, 0) }
 
     package mutating func drop() {
         self.counts.dropped += self.batches.reduce(0) { $0 + UInt64($1.count) }
         self.batches = []
-        self.waiting = 0
+        self.queuedBytes = 0
     }
 }
 
@@ -125,9 +125,9 @@ extension SpanQueue.Outcome {
     ///   - body: The `ExportTraceServiceResponse` of a successful request.
     package init(status: Int, retryAfter: String?, body: [UInt8]) {
         switch status {
-        case 200..<300: self = .taken(refused: OTLPPartialSuccess(body).refused)
-        case 429, 502, 503, 504: self = .postponed(seconds: retryAfter.flatMap { Int($0) })
-        default: self = .refused
+        case 200..<300: self = .accepted(rejected: OTLPPartialSuccess(body).rejected)
+        case 429, 502, 503, 504: self = .retryable(seconds: retryAfter.flatMap { Int($0) })
+        default: self = .rejected
         }
     }
 }
@@ -135,7 +135,7 @@ extension SpanQueue.Outcome {
 /// The `partial_success` field of an OTLP export response.
 package struct OTLPPartialSuccess: Equatable {
     /// The number of rejected spans.
-    package private(set) var refused = 0
+    package private(set) var rejected = 0
     /// The collector's error message.
     package private(set) var reason = ""
 
@@ -143,13 +143,13 @@ package struct OTLPPartialSuccess: Equatable {
     ///
     /// Anything else counts as full success.
     package init(_ body: [UInt8]) {
-        var answer = ProtobufReader(body[...])
-        while let (field, value) = answer.next() {
+        var response = ProtobufReader(body[...])
+        while let (field, value) = response.next() {
             guard field == 1, case .bytes(let message) = value else { continue }
             var part = ProtobufReader(message)
             while let (field, value) = part.next() {
                 switch (field, value) {
-                case (1, .number(let count)): self.refused = Int(clamping: Int64(bitPattern: count))
+                case (1, .number(let count)): self.rejected = Int(clamping: Int64(bitPattern: count))
                 case (2, .bytes(let text)): self.reason = String(decoding: text.prefix(500), as: UTF8.self)
                 default: break
                 }

@@ -40,7 +40,7 @@ package struct SpanRecord: Sendable {
             fields.append(identifier: parent.span)
         }
         fields.append(field: 6, Self.server)
-        fields.append(field: 16, short: UInt32(context.flags) | (parent == nil ? 0 : Self.remoteParent))
+        fields.append(field: 16, fixed32: UInt32(context.flags) | (parent == nil ? 0 : Self.remoteParent))
         self.fields = fields
     }
 
@@ -50,7 +50,7 @@ package struct SpanRecord: Sendable {
     // MARK: Attributes and events
 
     package mutating func add(_ name: StaticString, _ text: UnsafeRawBufferPointer) {
-        SpanSanitizer.withValid(text) { self.fields?.append(field: 9, attribute: name.bytes, $0) }
+        SpanSanitizer.withValidUTF8(text) { self.fields?.append(field: 9, attribute: name.bytes, $0) }
     }
 
     package mutating func add(_ name: StaticString, _ text: String) {
@@ -82,7 +82,7 @@ package struct SpanRecord: Sendable {
         event.append(field: 2, name.bytes)
         for (name, value) in attributes {
             Array(value.utf8).withUnsafeBytes { text in
-                SpanSanitizer.withValid(text) { event.append(field: 3, attribute: name.bytes, $0) }
+                SpanSanitizer.withValidUTF8(text) { event.append(field: 3, attribute: name.bytes, $0) }
             }
         }
         self.fields?.append(field: 11, message: event)

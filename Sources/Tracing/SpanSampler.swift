@@ -1,7 +1,7 @@
 /// Decides which requests are sampled, and makes the ids of spans.
 package struct SpanSampler: Sendable, Equatable {
     /// The denominator of the sampling rate, which is in parts per million.
-    package static let whole = 1_000_000
+    package static let rateScale = 1_000_000
     /// The trace ID bits that decide sampling: the last seven bytes.
     private static let mask: UInt64 = (1 << 56) - 1
 
@@ -14,8 +14,8 @@ package struct SpanSampler: Sendable, Equatable {
     ///
     /// - Parameter share: The sampling rate for new traces, in parts per million.
     package init(share: Int) {
-        let share = UInt64(clamping: min(share, Self.whole))
-        self.threshold = share == Self.whole ? 0 : (1 << 56) - share * ((1 << 56) / UInt64(Self.whole))
+        let share = UInt64(clamping: min(share, Self.rateScale))
+        self.threshold = share == Self.rateScale ? 0 : (1 << 56) - share * ((1 << 56) / UInt64(Self.rateScale))
     }
 
     /// Creates the trace context for a request.
@@ -27,11 +27,11 @@ package struct SpanSampler: Sendable, Equatable {
     /// - Returns: The context of this node's span.
     package func begin(
         parent: TraceContext?,
-        wish: Bool?,
+        forced: Bool?,
         random: (UInt64, UInt64, UInt64)
     ) -> TraceContext {
-        if let parent { return parent.next(span: random.0, isSampled: wish ?? parent.isSampled) }
-        let isSampled = wish ?? (random.2 & Self.mask >= self.threshold)
+        if let parent { return parent.next(span: random.0, isSampled: forced ?? parent.isSampled) }
+        let isSampled = forced ?? (random.2 & Self.mask >= self.threshold)
         let trace = TraceContext.TraceID(high: random.1, low: random.2)
         return TraceContext(trace: trace, span: random.0, flags: isSampled ? 1 : 0)
     }

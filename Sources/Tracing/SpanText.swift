@@ -6,13 +6,13 @@ enum SpanSanitizer {
     static let limit = 4_096
 
     /// Calls `body` with valid UTF-8, because collectors reject a whole request for one invalid byte.
-    static func withValid(_ text: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) {
+    static func withValidUTF8(_ text: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) {
         guard text.count > self.limit || text.contains(where: { $0 >= 0x80 }) else {
             body(text)
             return
         }
         // Keep one extra byte, so that truncation is detected.
-        var valid = TextSanitizer.shortened(String(decoding: text.prefix(self.limit + 1), as: UTF8.self), to: self.limit)
+        var valid = TextSanitizer.truncated(String(decoding: text.prefix(self.limit + 1), as: UTF8.self), to: self.limit)
         valid.withUTF8 { body(UnsafeRawBufferPointer($0)) }
     }
 

@@ -16,13 +16,13 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     /// The length of the header value in bytes.
     package static let length = 55
     private static let sampled: UInt8 = 1
-    private static let known: UInt8 = 3
+    private static let knownFlags: UInt8 = 3
 
     /// A span of a trace; an id that is zero becomes 1.
     init(trace: TraceID, span: UInt64, flags: UInt8) {
         self.trace = trace.high | trace.low == 0 ? TraceID(high: 0, low: 1) : trace
         self.span = max(1, span)
-        self.flags = flags & Self.known
+        self.flags = flags & Self.knownFlags
     }
 
     /// Whether the sampled flag is set.
@@ -53,7 +53,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     }
 
     /// Calls `body` with the `traceparent` value.
-    package func withText(_ body: (UnsafeRawBufferPointer) -> Void) {
+    package func withHeaderValue(_ body: (UnsafeRawBufferPointer) -> Void) {
         withUnsafeTemporaryAllocation(byteCount: Self.length, alignment: 1) { text in
             text.initializeMemory(as: UInt8.self, repeating: UInt8(ascii: "-"))
             Hexadecimal.write(0, digits: 2, to: text, at: 0)
@@ -66,10 +66,10 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     }
 
     /// The trace ID in hexadecimal, for logs.
-    package var traceText: String { Hexadecimal.text(self.trace.high) + Hexadecimal.text(self.trace.low) }
+    package var traceIDHex: String { Hexadecimal.text(self.trace.high) + Hexadecimal.text(self.trace.low) }
 
     /// The span ID in hexadecimal, for logs.
-    package var spanText: String { Hexadecimal.text(self.span) }
+    package var spanIDHex: String { Hexadecimal.text(self.span) }
 }
 
 /// Parses and formats lowercase hexadecimal.
@@ -94,9 +94,9 @@ enum Hexadecimal {
     /// Writes a number's last digits.
     static func write(_ number: UInt64, digits: Int, to text: UnsafeMutableRawBufferPointer, at start: Int) {
         var rest = number
-        for place in (start..<start + digits).reversed() {
+        for index in (start..<start + digits).reversed() {
             let value = UInt8(truncatingIfNeeded: rest & 0xF)
-            text[place] = value < 10 ? UInt8(ascii: "0") + value : UInt8(ascii: "a") + value - 10
+            text[index] = value < 10 ? UInt8(ascii: "0") + value : UInt8(ascii: "a") + value - 10
             rest >>= 4
         }
     }

@@ -8,10 +8,10 @@ package struct TraceState {
     private static let partLimit = 256
 
     private var members = 0
-    private var isBroken = false
+    private var isMalformed = false
 
     /// Whether there is a valid, nonempty state to propagate.
-    package var isValid: Bool { self.members > 0 && !self.isBroken }
+    package var isValid: Bool { self.members > 0 && !self.isMalformed }
 
     package init() {}
 
@@ -22,8 +22,8 @@ package struct TraceState {
             // Empty members are allowed and ignored.
             guard !member.isEmpty else { continue }
             self.members += 1
-            if self.members > Self.memberLimit || !Self.isMember(member) { self.isBroken = true }
-            guard !self.isBroken else { return }
+            if self.members > Self.memberLimit || !Self.isMember(member) { self.isMalformed = true }
+            guard !self.isMalformed else { return }
         }
     }
 

@@ -3,7 +3,7 @@
 /// Field numbers must be below 16 unless stated otherwise.
 extension [UInt8] {
     /// Appends a varint.
-    mutating func append(variable number: UInt64) {
+    mutating func append(varint number: UInt64) {
         var rest = number
         while rest >= 0x80 {
             self.append(UInt8(truncatingIfNeeded: rest) | 0x80)
@@ -14,7 +14,7 @@ extension [UInt8] {
 
     mutating func append(field: Int, _ number: Int) {
         self.append(UInt8(field << 3))
-        self.append(variable: UInt64(bitPattern: Int64(number)))
+        self.append(varint: UInt64(bitPattern: Int64(number)))
     }
 
     /// Appends a fixed64 field.
@@ -24,15 +24,15 @@ extension [UInt8] {
     }
 
     /// Appends a fixed32 field, with any field number.
-    mutating func append(field: Int, short number: UInt32) {
-        self.append(variable: UInt64(field << 3 | 5))
+    mutating func append(field: Int, fixed32 number: UInt32) {
+        self.append(varint: UInt64(field << 3 | 5))
         Swift.withUnsafeBytes(of: number.littleEndian) { self.append(contentsOf: $0) }
     }
 
     /// Appends the tag and length of a length-delimited field.
     mutating func append(field: Int, length: Int) {
         self.append(UInt8(field << 3 | 2))
-        self.append(variable: UInt64(length))
+        self.append(varint: UInt64(length))
     }
 
     /// Appends a field with bytes.
@@ -80,12 +80,12 @@ struct ProtobufReader {
 
     /// Returns the next field, or nil at the end or on malformed input.
     mutating func next() -> (field: Int, value: Value)? {
-        guard let tag = self.variable(), let field = Int(exactly: tag >> 3) else { return nil }
+        guard let tag = self.varint(), let field = Int(exactly: tag >> 3) else { return nil }
         switch tag & 7 {
-        case 0: return self.variable().map { (field, .number($0)) }
+        case 0: return self.varint().map { (field, .number($0)) }
         case 1: return self.take(8).map { (field, .number(Self.fixed($0))) }
         case 2:
-            guard let length = self.variable(), let bytes = Int(exactly: length).flatMap({ self.take($0) }) else {
+            guard let length = self.varint(), let bytes = Int(exactly: length).flatMap({ self.take($0) }) else {
                 return nil
             }
             return (field, .bytes(bytes))
@@ -94,7 +94,7 @@ struct ProtobufReader {
         }
     }
 
-    private mutating func variable() -> UInt64? {
+    private mutating func varint() -> UInt64? {
         var number: UInt64 = 0
         for shift in stride(from: UInt64(0), to: 64, by: 7) {
             guard let byte = self.rest.popFirst() else { return nil }

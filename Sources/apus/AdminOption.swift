@@ -42,9 +42,9 @@ struct AdminOption: ParsableArguments {
     /// On failure, prints the error and exits with 69 if the node is unreachable, otherwise with 1.
     ///
     /// `timeout` applies to connecting and to each read.
-    func ask<Value>(timeout: Duration = .seconds(5), _ question: (AdminClient) throws -> Value) throws -> Value {
+    func withClient<Value>(timeout: Duration = .seconds(5), _ body: (AdminClient) throws -> Value) throws -> Value {
         do {
-            return try question(client(timeout: timeout))
+            return try body(client(timeout: timeout))
         } catch let error as AdminClientError {
             Console.printError("apus: \(error)")
             if case .unreachable = error { throw ExitStatus.unreachable }

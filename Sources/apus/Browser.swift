@@ -5,15 +5,15 @@ import Glibc
 final class Browser {
     private static let opener = "xdg-open"
     /// Holds a redirect file, so that the secret link does not appear in the process list.
-    private let folder: PrivateDirectory
+    private let directory: PrivateDirectory
 
     /// Opens a link, or returns nil if there is no desktop or no `xdg-open`.
     init?(opening link: String) {
-        guard getenv("DISPLAY") != nil || getenv("WAYLAND_DISPLAY") != nil, let folder = PrivateDirectory() else {
+        guard getenv("DISPLAY") != nil || getenv("WAYLAND_DISPLAY") != nil, let directory = PrivateDirectory() else {
             return nil
         }
-        self.folder = folder
-        let file = "\(self.folder.path)/page.html"
+        self.directory = directory
+        let file = "\(self.directory.path)/page.html"
         let text = "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=\(link)\">\n"
         let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { return nil }

@@ -7,9 +7,9 @@ import Terminal
 
 /// The command line arguments that select the configuration file, and its loading.
 struct ConfigurationFile: ParsableArguments {
-    static let standard = "/etc/apus/apus.yaml"
+    static let defaultPath = "/etc/apus/apus.yaml"
 
-    @Argument(help: "The configuration file (default: \(Self.standard)).", completion: .file(extensions: ["yaml"]))
+    @Argument(help: "The configuration file (default: \(Self.defaultPath)).", completion: .file(extensions: ["yaml"]))
     var file: String?
 
     @Option(
@@ -20,9 +20,9 @@ struct ConfigurationFile: ParsableArguments {
     var option: String?
 
     /// Whether this is the file that the packaged systemd units use.
-    var isPackaged: Bool { path == Self.standard }
+    var isPackaged: Bool { path == Self.defaultPath }
 
-    var path: String { file ?? option ?? Self.standard }
+    var path: String { file ?? option ?? Self.defaultPath }
 
     func validate() throws {
         if let file, let option, file != option {
@@ -70,7 +70,7 @@ struct ConfigurationFile: ParsableArguments {
             return try Configuration.load(
                 bytes: bytes,
                 file: path,
-                surroundings: host,
+                environment: host,
                 host: shared,
                 shared: part,
                 checkRegex: Node.validateRegularExpression,
@@ -78,14 +78,14 @@ struct ConfigurationFile: ParsableArguments {
                 warn: { warn($0.description) }
             )
         } catch {
-            throw InvalidConfigurationError(self.foreign(bytes, path).map { [$0] } ?? error.errors.map(\.description))
+            throw InvalidConfigurationError(self.otherProxyHint(bytes, path).map { [$0] } ?? error.errors.map(\.description))
         }
     }
 
     /// Returns an error that suggests `apus import` if the file is another proxy's configuration.
-    private static func foreign(_ bytes: [UInt8], _ path: String) -> String? {
+    private static func otherProxyHint(_ bytes: [UInt8], _ path: String) -> String? {
         let text = YAMLDocument.text(of: bytes)
-        guard let product = SourceProduct.of(text), product != .envoy || text.contains("static_resources") else { return nil }
+        guard let product = SourceProduct.detect(text), product != .envoy || text.contains("static_resources") else { return nil }
         return "\(path):1:1: error: is for \(product.rawValue), not for Apus; "
             + "`apus import \(path) >apus.yaml` converts it"
     }

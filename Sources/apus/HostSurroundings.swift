@@ -8,7 +8,7 @@ struct HostEnvironment: ConfigurationEnvironment {
 
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
         do throws(FileReadError) {
-            return try FileContents(path: path, sizeMax: sizeMax).bytes
+            return try FileContents(path: path, maxSize: sizeMax).bytes
         } catch {
             throw error == .directory ? .directory : .failure(error.text)
         }

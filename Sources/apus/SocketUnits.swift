@@ -6,7 +6,7 @@ import Import
 /// Reads a packaged install's instances and sockets from the host's systemd units.
 struct SocketUnits {
     /// The unit directories, in increasing order of precedence.
-    private static let standardFolders = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]
+    private static let standardDirectories = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]
     /// The default addresses of the packaged socket units, used if they are not installed.
     private static let packaged: [String: [Endpoint]] = [
         "http": [.ip("::", port: 80)],
@@ -15,15 +15,15 @@ struct SocketUnits {
     ]
     private static let sizeMax = 65_536
 
-    private let folders: [String]
+    private let directories: [String]
 
-    init(in folders: [String] = Self.standardFolders) {
-        self.folders = folders
+    init(in directories: [String] = Self.standardDirectories) {
+        self.directories = directories
     }
 
     /// The highest instance that is enabled; 1 when none is.
     var highestInstance: Int {
-        self.folders.flatMap { HostEnvironment().paths(matching: "\($0)/apus.target.wants/apus@*.service") }
+        self.directories.flatMap { HostEnvironment().paths(matching: "\($0)/apus.target.wants/apus@*.service") }
             .compactMap { path in
                 path.split(separator: "@").last.flatMap { Int($0.dropLast(".service".count)) }
             }
@@ -33,44 +33,44 @@ struct SocketUnits {
     /// The host description for `apus import`, or nil unless the package runs under systemd.
     var packagedHost: PackagedHost? {
         guard access("/run/systemd/system", F_OK) == 0, self.has("apus@.service") else { return nil }
-        return PackagedHost(files: [ConfigurationFile.standard, "/usr/share/apus/apus.yaml"], sockets: self.sockets)
+        return PackagedHost(files: [ConfigurationFile.defaultPath, "/usr/share/apus/apus.yaml"], sockets: self.sockets)
     }
 
     private func has(_ unit: String) -> Bool {
-        self.folders.contains { !HostEnvironment().paths(matching: "\($0)/\(unit)").isEmpty }
+        self.directories.contains { !HostEnvironment().paths(matching: "\($0)/\(unit)").isEmpty }
     }
 
     /// The addresses of stream sockets, by file descriptor name.
     var sockets: [String: [Endpoint]] {
-        Self.packaged.merging(self.places(of: "ListenStream")) { $1 }
-            .filter { $0.key != "https" || !self.isOff("apus-https.socket") }
+        Self.packaged.merging(self.addresses(of: "ListenStream")) { $1 }
+            .filter { $0.key != "https" || !self.isDisabled("apus-https.socket") }
     }
 
     /// The names of datagram sockets; nil on a host without the package's units.
-    var datagramNames: Set<String>? { self.has("apus@.service") ? Set(self.places(of: "ListenDatagram").keys) : nil }
+    var datagramNames: Set<String>? { self.has("apus@.service") ? Set(self.addresses(of: "ListenDatagram").keys) : nil }
 
     /// Whether an optional packaged unit is installed but not enabled, and so holds no port.
-    private func isOff(_ unit: String) -> Bool {
+    private func isDisabled(_ unit: String) -> Bool {
         ["apus-https.socket", "apus-http3.socket"].contains(unit) && self.has(unit)
             && !self.has("sockets.target.wants/\(unit)")
     }
 
     /// Returns the addresses of a directive such as `ListenStream`, by socket name.
-    private func places(of key: String) -> [String: [Endpoint]] {
+    private func addresses(of key: String) -> [String: [Endpoint]] {
         var paths: [String: String] = [:]
-        for folder in self.folders {
-            for path in HostEnvironment().paths(matching: "\(folder)/*.socket") {
-                paths[String(path.dropFirst(folder.count + 1))] = path
+        for directory in self.directories {
+            for path in HostEnvironment().paths(matching: "\(directory)/*.socket") {
+                paths[String(path.dropFirst(directory.count + 1))] = path
             }
         }
         var found: [String: [Endpoint]] = [:]
-        for (unit, path) in paths where !self.isOff(unit) {
+        for (unit, path) in paths where !self.isDisabled(unit) {
             // Drop-ins apply after the unit, sorted by name.
-            let additions = self.folders.flatMap { HostEnvironment().paths(matching: "\($0)/\(unit).d/*.conf") }
+            let dropIns = self.directories.flatMap { HostEnvironment().paths(matching: "\($0)/\(unit).d/*.conf") }
                 .sorted { ($0.split(separator: "/").last ?? "") < ($1.split(separator: "/").last ?? "") }
             var name = unit
             var endpoints: [Endpoint] = []
-            for line in ([path] + additions).flatMap(Self.lines(of:)) {
+            for line in ([path] + dropIns).flatMap(Self.lines(of:)) {
                 if let value = Self.value(of: "FileDescriptorName", in: line) { name = value.isEmpty ? unit : value }
                 guard let value = Self.value(of: key, in: line) else { continue }
                 if value.isEmpty { endpoints = [] } else { endpoints += [Self.endpoint(value)].compactMap { $0 } }

@@ -8,12 +8,12 @@ struct TokenOption: ParsableArguments {
     /// The environment variable used if the option is absent.
     static let variable = "APUS_TOKEN_FILE"
     /// The default token file for local nodes.
-    static let standard = "/etc/apus/admin.token"
+    static let defaultPath = "/etc/apus/admin.token"
 
     @Option(
         name: .customLong("token-file"),
         help: """
-            The file containing the admin API token. Default: $\(Self.variable), else \(Self.standard) for a \
+            The file containing the admin API token. Default: $\(Self.variable), else \(Self.defaultPath) for a \
             local node, if readable.
             """,
         completion: .file()
@@ -28,7 +28,7 @@ struct TokenOption: ParsableArguments {
     func token(for endpoint: Endpoint) throws(TokenFile.LoadError) -> String? {
         let variable = getenv(Self.variable).map { String(cString: $0) } ?? ""
         if let named = self.path ?? (variable.isEmpty ? nil : variable) { return try TokenFile.read(at: named).first }
-        guard endpoint.isOfThisHost, access(Self.standard, R_OK) == 0 else { return nil }
-        return try? TokenFile.read(at: Self.standard).first
+        guard endpoint.isLocalOnly, access(Self.defaultPath, R_OK) == 0 else { return nil }
+        return try? TokenFile.read(at: Self.defaultPath).first
     }
 }

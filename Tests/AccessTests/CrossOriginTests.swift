@@ -7,36 +7,36 @@ struct CORSRulesTests {
     @Test("a wildcard matches only its own subdomains or ports")
     func patterns() {
         let all = OriginPattern("https://*.example.com")
-        for origin in ["https://a.example.com", "https://a.b.example.com"] { #expect(all.covers(Array(origin.utf8))) }
+        for origin in ["https://a.example.com", "https://a.b.example.com"] { #expect(all.matches(Array(origin.utf8))) }
         for origin in [
             "https://example.com", "https://.example.com", "http://a.example.com", "https://a.example.com.evil.org",
             "https://evil.org/.example.com", "https://evil.org:1.example.com", "https://a.example.com:8443", "null", "",
         ] {
-            #expect(!all.covers(Array(origin.utf8)), "\(origin)")
+            #expect(!all.matches(Array(origin.utf8)), "\(origin)")
         }
-        #expect(OriginPattern("http://localhost:*").covers(Array("http://localhost:5173".utf8)))
-        #expect(OriginPattern("https://App.example.com").covers(Array("https://app.example.com".utf8)))
+        #expect(OriginPattern("http://localhost:*").matches(Array("http://localhost:5173".utf8)))
+        #expect(OriginPattern("https://App.example.com").matches(Array("https://app.example.com".utf8)))
     }
 
     private func text(_ lines: [CORSRules.Line]) -> [String] { lines.map { "\($0.name): \($0.value)" } }
 
     @Test("a response echoes an allowed origin")
-    func answers() {
+    func responses() {
         let rules = CORSRules(
             origins: [OriginPattern("https://a.example")],
-            exposed: ["x-total"],
+            exposedHeaders: ["x-total"],
             allowsCredentials: true
         )
         #expect(
-            self.text(rules.answer(to: Array("https://a.example".utf8))) == [
+            self.text(rules.responseHeaders(to: Array("https://a.example".utf8))) == [
                 "Access-Control-Allow-Origin: https://a.example", "Access-Control-Allow-Credentials: true",
                 "Vary: Origin", "Access-Control-Expose-Headers: x-total",
             ]
         )
-        #expect(self.text(rules.answer(to: Array("https://b.example".utf8))) == ["Vary: Origin"])
-        #expect(self.text(rules.answer(to: nil)) == ["Vary: Origin"])
+        #expect(self.text(rules.responseHeaders(to: Array("https://b.example".utf8))) == ["Vary: Origin"])
+        #expect(self.text(rules.responseHeaders(to: nil)) == ["Vary: Origin"])
         let open = CORSRules(origins: nil, allowsCredentials: true)
-        #expect(self.text(open.answer(to: nil)) == ["Access-Control-Allow-Origin: *"])
+        #expect(self.text(open.responseHeaders(to: nil)) == ["Access-Control-Allow-Origin: *"])
     }
 
     @Test("a preflight response lists what is allowed")

@@ -62,8 +62,8 @@ struct PasswordTests {
         let book = try PasswordTable(file: Array(text.utf8))
         #expect(book.count == 2)
         let password = Array("correct horse".utf8)
-        #expect(book.check(BasicCredentials(user: "alice", password: password)) == .right)
-        #expect(book.check(BasicCredentials(user: "bob", password: password)) == .right)
+        #expect(book.check(BasicCredentials(user: "alice", password: password)) == .valid)
+        #expect(book.check(BasicCredentials(user: "bob", password: password)) == .valid)
         #expect(book.check(BasicCredentials(user: "bob", password: [])) == .wrongPassword)
         #expect(book.check(BasicCredentials(user: "Bob", password: password)) == .unknownUser)
         #expect(PasswordTable().check(BasicCredentials(user: "", password: [])) == .unknownUser)
@@ -73,7 +73,7 @@ struct PasswordTests {
     func badLine(line: String) {
         let error = #expect(throws: PasswordTable.ParseError.self) { try PasswordTable(file: Array("# x\n\(line)\n".utf8)) }
         #expect(error?.line == 2)
-        #expect(error?.text.contains("hunter2") == false)
+        #expect(error?.message.contains("hunter2") == false)
     }
 
     @Test("credentials are parsed from Authorization")

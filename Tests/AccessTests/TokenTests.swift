@@ -13,7 +13,7 @@ struct JWTTests {
         self.keys = try JWKSet(document: Array(JWTSamples.keys.utf8))
     }
 
-    private func fault(_ text: String, _ rules: JWTValidationRules = JWTValidationRules(), now: Int = now) -> JWTError? {
+    private func verificationError(_ text: String, _ rules: JWTValidationRules = JWTValidationRules(), now: Int = now) -> JWTError? {
         do throws(JWTError) {
             _ = try VerifiedJWT(Array(text.utf8), keys: self.keys, rules: rules, now: now)
             return nil
@@ -25,52 +25,52 @@ struct JWTTests {
     @Test("every algorithm verifies and detects tampering", arguments: JWTSamples.tokens.map(\.algorithm))
     func algorithms(name: String) throws {
         let text = try #require(JWTSamples.tokens.first { $0.algorithm == name }?.text)
-        #expect(self.fault(text) == nil)
+        #expect(self.verificationError(text) == nil)
         var bytes = Array(text.utf8)
         // Avoid the last character, which has unused bits.
-        let place = bytes.count - 10
-        bytes[place] = bytes[place] == UInt8(ascii: "A") ? UInt8(ascii: "B") : UInt8(ascii: "A")
-        #expect(self.fault(String(decoding: bytes, as: UTF8.self)) == .signature)
+        let offset = bytes.count - 10
+        bytes[offset] = bytes[offset] == UInt8(ascii: "A") ? UInt8(ascii: "B") : UInt8(ascii: "A")
+        #expect(self.verificationError(String(decoding: bytes, as: UTF8.self)) == .invalidSignature)
         // The claims of a token with the signature of another.
         let parts = text.split(separator: ".")
         let claims = Base64URLText.encode(#"{"sub":"root"}"#)
-        #expect(self.fault("\(parts[0]).\(claims).\(parts[2])") == .signature)
+        #expect(self.verificationError("\(parts[0]).\(claims).\(parts[2])") == .invalidSignature)
     }
 
     @Test("claims must satisfy the rules")
     func rules() {
         let text = JWTSamples.tokens[0].text
-        #expect(self.fault(text, JWTValidationRules(issuers: ["https://login.example.com"], audiences: ["x", "web"])) == nil)
-        #expect(self.fault(text, JWTValidationRules(issuers: ["https://login.example.org"])) == .issuer)
-        #expect(self.fault(text, JWTValidationRules(audiences: ["x"])) == .audience)
-        #expect(self.fault(text, now: 4_102_444_800) == .expired)
-        #expect(self.fault(text, JWTValidationRules(leeway: 30), now: 4_102_444_829) == nil)
-        #expect(self.fault(text, now: 999) == .notYetValid)
-        #expect(self.fault(text, JWTValidationRules(leeway: 1), now: 999) == nil)
+        #expect(self.verificationError(text, JWTValidationRules(issuers: ["https://login.example.com"], audiences: ["x", "web"])) == nil)
+        #expect(self.verificationError(text, JWTValidationRules(issuers: ["https://login.example.org"])) == .wrongIssuer)
+        #expect(self.verificationError(text, JWTValidationRules(audiences: ["x"])) == .wrongAudience)
+        #expect(self.verificationError(text, now: 4_102_444_800) == .expired)
+        #expect(self.verificationError(text, JWTValidationRules(leeway: 30), now: 4_102_444_829) == nil)
+        #expect(self.verificationError(text, now: 999) == .notYetValid)
+        #expect(self.verificationError(text, JWTValidationRules(leeway: 1), now: 999) == nil)
     }
 
     @Test("unsigned and HMAC-signed tokens are rejected")
     func unsigned() {
         let claims = Base64URLText.encode(#"{"sub":"root"}"#)
         func token(_ head: String) -> String { "\(Base64URLText.encode(head)).\(claims)." }
-        #expect(self.fault(token(#"{"alg":"none"}"#)) == .algorithm)
-        #expect(self.fault(token(#"{"alg":"HS256","kid":"secret"}"#) + "AAAA") == .algorithm)
-        #expect(self.fault(token(#"{"alg":"RS256","kid":"other"}"#) + "AAAA") == .unknownKey)
-        #expect(self.fault(token(#"{"alg":"RS256"}"#) + "AAAA") == .signature)
-        #expect(self.fault(token(#"{"alg":"RS256","crit":["exp"]}"#) + "AAAA") == .malformed)
-        for text in ["", "..", "a.b", "a.b.c.d", "\(claims)"] { #expect(self.fault(text) == .malformed, "\(text)") }
+        #expect(self.verificationError(token(#"{"alg":"none"}"#)) == .unsupportedAlgorithm)
+        #expect(self.verificationError(token(#"{"alg":"HS256","kid":"secret"}"#) + "AAAA") == .unsupportedAlgorithm)
+        #expect(self.verificationError(token(#"{"alg":"RS256","kid":"other"}"#) + "AAAA") == .unknownKey)
+        #expect(self.verificationError(token(#"{"alg":"RS256"}"#) + "AAAA") == .invalidSignature)
+        #expect(self.verificationError(token(#"{"alg":"RS256","crit":["exp"]}"#) + "AAAA") == .malformed)
+        for text in ["", "..", "a.b", "a.b.c.d", "\(claims)"] { #expect(self.verificationError(text) == .malformed, "\(text)") }
     }
 
     @Test("claims become headers")
     func claims() throws {
         let text = Array(JWTSamples.tokens[0].text.utf8)
         let token = try VerifiedJWT(text, keys: self.keys, rules: JWTValidationRules(), now: Self.now)
-        #expect(token.claim("sub")?.fieldText == "alice")
-        #expect(token.claim("realm_access.roles")?.fieldText == "admin,staff")
-        #expect(token.claim("realm_access")?.fieldText == nil)
-        #expect(token.claim("exp")?.fieldText == "4102444800")
+        #expect(token.claim("sub")?.headerValue == "alice")
+        #expect(token.claim("realm_access.roles")?.headerValue == "admin,staff")
+        #expect(token.claim("realm_access")?.headerValue == nil)
+        #expect(token.claim("exp")?.headerValue == "4102444800")
         #expect(token.claim("email") == nil)
-        #expect(JWTValue.text("a\r\nb: c").fieldText == "a  b: c")
+        #expect(JWTValue.string("a\r\nb: c").headerValue == "a  b: c")
     }
 
     @Test("a key set without a usable key is rejected")
@@ -86,16 +86,16 @@ struct JWTTests {
             String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
         }
         func error(header value: String, payload: String = "{}") -> JWTError? {
-            self.fault(
+            self.verificationError(
                 [#"{"alg":"ES256","x":\#(value)}"#, payload, "sig"].map { Base64URLText.encode($0) }.joined(separator: ".")
             )
         }
-        #expect(error(header: nested(31)) == .signature)
+        #expect(error(header: nested(31)) == .invalidSignature)
         #expect(error(header: nested(32)) == .malformed)
-        #expect(error(header: #""\"\#(nested(500))""#) == .signature)
+        #expect(error(header: #""\"\#(nested(500))""#) == .invalidSignature)
         #expect(error(header: #"["\\",\#(nested(32))]"#) == .malformed)
         #expect(error(header: "\(Array(0..<200))") == .malformed)
-        #expect(error(header: "1", payload: nested(500)) == .signature)
+        #expect(error(header: "1", payload: nested(500)) == .invalidSignature)
     }
 }
 

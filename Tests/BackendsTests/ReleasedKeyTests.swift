@@ -26,10 +26,10 @@ struct ReleasedKeyTests {
             let limit = RateLimit(requests: 10, period: .seconds(1), burst: 10, key: key)
             let limiter = LimiterFactory(listener: "web", table: table).make(limit, route: "2")
             let client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
-            _ = Sample.withRequest(line: "GET /a HTTP/1.1", fields: ["X-User: u", "Cookie: id=1"]) {
-                limiter?.wait(for: RequestView($0, $1, client: client), now: 1)
+            _ = Sample.withRequest(line: "GET /a HTTP/1.1", headers: ["X-User: u", "Cookie: id=1"]) {
+                limiter?.takeTokenOrDelay(for: RequestView($0, $1, client: client), now: 1)
             }
-            lines += table.takeUntold(atMost: 8, now: 1).map { "bucket of \(name): \($0.key)" }
+            lines += table.takeUnreported(atMost: 8, now: 1).map { "bucket of \(name): \($0.key)" }
         }
         #expect(try release.missing(in: "packets/keys.txt", from: lines) == [])
         #expect(lines.count == 7)
@@ -49,7 +49,7 @@ struct ReleasedKeyTests {
             let issued = try #require(UInt32(words[2]))
             let life: UInt32 = 8_760 * 3_600
             func read(at now: UInt32) -> StickySession? {
-                Sample.withRequest(fields: ["Cookie: \(words[3].dropLast())"]) { table.read($0, $1, now: now) }
+                Sample.withRequest(headers: ["Cookie: \(words[3].dropLast())"]) { table.read($0, $1, now: now) }
             }
             for now in [issued, issued + life] { #expect(read(at: now)?.backend == (words[1] == "one" ? 0 : 1)) }
             // The clock may have advanced before the cookie was issued.

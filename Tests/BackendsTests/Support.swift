@@ -30,19 +30,19 @@ extension Sample {
         pool.origin = origin
         return PoolSupervisor(
             shared: SharedPool(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
-            surroundings: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
+            environment: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
             eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loops: .init(publish: publish, offerRoom: {})
+            loops: .init(publish: publish, wakeQueuedRequests: {})
         )
     }
 }
 
 extension PoolSupervisor {
     /// Runs pending event loop tasks without advancing time.
-    func endTurn() { (self.eventLoop as? EmbeddedEventLoop)?.run() }
+    func runPendingTasks() { (self.eventLoop as? EmbeddedEventLoop)?.run() }
 
     func advanceTime(by time: TimeAmount) { (self.eventLoop as? EmbeddedEventLoop)?.advanceTime(by: time) }
 }

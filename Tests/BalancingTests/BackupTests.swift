@@ -51,9 +51,9 @@ struct BackupTests {
         #expect(picked(table, tried: [0, 1, 2, 3]) == [])
         var tried = TriedIndices()
         for index in [0, 1, 2] { tried.insert(index) }
-        #expect(table.hasOther(than: tried))
+        #expect(table.hasUntried(than: tried))
         tried.insert(3)
-        #expect(!table.hasOther(than: tried))
+        #expect(!table.hasUntried(than: tried))
     }
 
     @Test("requests wait for full backends instead of using backups")

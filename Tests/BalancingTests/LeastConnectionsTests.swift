@@ -15,7 +15,7 @@ import Testing
         #expect([third, fourth] == [.backend(1), .backend(2)] || [third, fourth] == [.backend(2), .backend(1)])
     }
 
-    @Test(arguments: 0..<60) func nobody_with_room_is_less_loaded_in_any_pool(seed: UInt64) {
+    @Test(arguments: 0..<60) func pick_is_least_loaded_in_random_pools(seed: UInt64) {
         var random = FastGenerator(seed: seed)
         let weights = randomWeights(count: 1 + random.below(150), max: 10, seed: seed)
         let pool = TestPool(.leastConnections, weights: weights, maxConnections: 12, seed: seed)
@@ -70,7 +70,7 @@ import Testing
         #expect(zip(pool.inFlight, weights).allSatisfy { abs(Double($0) / Double($1) / 30 - 1) < 0.1 })
     }
 
-    @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100]) func equals_have_equal_chances(count: Int) {
+    @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100]) func ties_are_broken_uniformly(count: Int) {
         let pool = TestPool(.leastConnections, weights: Array(repeating: 1, count: count))
         let counts = pool.counts(picks: 500 * count)
         // Five standard deviations.
@@ -118,7 +118,7 @@ import Testing
         #expect(pool.inFlight.allSatisfy { abs($0 - 100) <= 8 })
     }
 
-    @Test func one_backend_with_all_the_weight_is_no_trap() {
+    @Test func dominant_weight_does_not_hide_other_backends() {
         let pool = TestPool(.random, weights: [256, 1, 1], maxConnections: 4)
         for _ in 0..<12 { #expect(pool.acquire() != .full) }
         #expect(pool.acquire() == .full)

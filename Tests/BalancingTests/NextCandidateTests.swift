@@ -13,7 +13,7 @@ import Testing
     }
 
     @Test(arguments: BalancingAlgorithm.allCases)
-    func what_was_tried_is_not_picked_again(algorithm: BalancingAlgorithm) {
+    func tried_backend_is_not_picked_again(algorithm: BalancingAlgorithm) {
         for key in 0..<100 as Range<UInt64> {
             let pool = TestPool(algorithm, weights: [1, 200, 3, 20, 5], seed: key)
             var tried: [Int] = []
@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test(arguments: BalancingAlgorithm.allCases)
-    func nobody_is_left_once_all_were_tried(algorithm: BalancingAlgorithm) {
+    func pick_fails_once_all_were_tried(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, weights: [1, 2, 3, 4])
         pool.update { $0[3].isUsable = false }
         #expect(pool.acquire(tried: [0, 1, 2]) == .none)
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test(arguments: BalancingAlgorithm.allCases) func no_pick_leaves_no_trace(algorithm: BalancingAlgorithm) {
+    @Test(arguments: BalancingAlgorithm.allCases) func failed_pick_changes_no_counter(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, weights: [1, 2, 3, 0], maxConnections: 1)
         for _ in 0..<3 { _ = pool.acquire() }
         #expect(pool.acquire() == .full)

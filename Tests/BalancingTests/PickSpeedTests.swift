@@ -20,7 +20,7 @@ import Testing
         return (times.min() ?? .zero) / .nanoseconds(1) / Double(Self.rounds)
     }
 
-    @Test(arguments: [10, 100, 1000], [nil, 1000]) func of_a_table(count: Int, maxConnections: Int?) {
+    @Test(arguments: [10, 100, 1000], [nil, 1000]) func pick_and_refresh_cost(count: Int, maxConnections: Int?) {
         var random = FastGenerator(seed: 1)
         let backends = (0..<count).map { backend("backend-\($0)", maxConnections: maxConnections) }
         let node = SimulatedNode.cluster(3, .leastConnections, backends)[0]

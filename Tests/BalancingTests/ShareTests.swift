@@ -13,7 +13,7 @@ import Testing
         #expect(pool.counts(picks: 6 + 64 + 128) == [6, 64, 128])
     }
 
-    @Test func the_whole_share_is_the_weights_own_proportion() {
+    @Test func full_share_restores_the_configured_proportion() {
         let pool = TestPool(.roundRobin, weights: [5, 1, 1])
         pool.update { $0[2].share = 0.5 }
         pool.update { $0[2].share = 1 }
@@ -69,7 +69,7 @@ import Testing
         #expect(pool.mapping(keys: 1000) == without)
     }
 
-    @Test(arguments: hashAlgorithms) func keys_at_the_last_resort_do_not_either(algorithm: BalancingAlgorithm) {
+    @Test(arguments: hashAlgorithms) func fallback_keys_do_not_move_with_shares(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, weights: Array(repeating: 2, count: 200))
         pool.update { backends in
             for index in backends.indices { backends[index].isUsable = index < 4 }
@@ -80,7 +80,7 @@ import Testing
     }
 
     @Test(arguments: [0, -1, .nan, .infinity, -.infinity] as [Float])
-    func a_share_that_makes_no_sense_does_no_harm(share: Float) {
+    func invalid_share_is_harmless(share: Float) {
         for algorithm in BalancingAlgorithm.allCases {
             let pool = TestPool(algorithm, weights: [1, 1])
             pool.update { $0[0].share = share }
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test func nodes_go_round_out_of_step() {
+    @Test func round_robin_phases_differ_between_nodes() {
         let backends = (0..<7).map { backend("backend-\($0)") }
         let firsts = (0..<50).map { number in
             var random = FastGenerator(seed: 1)
@@ -102,7 +102,7 @@ import Testing
 }
 
 @Suite struct SuccessFactorTests {
-    @Test func little_traffic_says_little() {
+    @Test func few_samples_barely_change_the_factor() {
         var factor = SuccessFactor()
         #expect(factor.factor == 1)
         factor.tick(successes: 0, failures: 1)
@@ -115,7 +115,7 @@ import Testing
         #expect(factor.factor == 1)
     }
 
-    @Test(arguments: [0.1, 0.3, 0.5]) func failures_cost_their_square(part: Double) {
+    @Test(arguments: [0.1, 0.3, 0.5]) func factor_is_the_squared_success_rate(part: Double) {
         var factor = SuccessFactor()
         for _ in 0..<40 {
             factor.tick(successes: Int(1000 * (1 - part)), failures: Int(1000 * part))
@@ -123,10 +123,10 @@ import Testing
         #expect(abs(Double(factor.factor) - (1 - part) * (1 - part)) < 0.03)
     }
 
-    @Test func who_only_fails_keeps_a_twentieth_and_recovers() {
+    @Test func failing_backend_keeps_the_minimum_and_recovers() {
         var factor = SuccessFactor()
         for _ in 0..<40 { factor.tick(successes: 0, failures: 100) }
-        #expect(factor.factor == SuccessFactor.least)
+        #expect(factor.factor == SuccessFactor.minimum)
         // With 5 % of the traffic and no failures, the backend recovers within ten seconds.
         for _ in 0..<40 { factor.tick(successes: 5, failures: 0) }
         #expect(factor.factor >= 0.6)
@@ -134,7 +134,7 @@ import Testing
         #expect(factor.factor == 1)
     }
 
-    @Test func a_change_is_told_only_when_it_matters() {
+    @Test func only_significant_changes_are_reported() {
         var factor = SuccessFactor()
         let changes = [
             factor.tick(successes: 1000, failures: 1),
@@ -146,7 +146,7 @@ import Testing
 }
 
 @Suite struct BackendLoadTests {
-    @Test func what_ended_is_added_up() {
+    @Test func completed_exchanges_are_totalled() {
         let load = BackendLoad()
         for _ in 0..<3 { load.increment() }
         load.end(nanoseconds: 2_000_000)

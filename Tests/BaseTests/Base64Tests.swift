@@ -16,7 +16,7 @@ struct Base64Tests {
         #expect(Base64.decode(Array(text.utf8)) == Array(bytes.utf8))
         let short = text.prefix { $0 != "=" }
         #expect(Base64.text(of: Array(bytes.utf8), as: .url) == short)
-        #expect(Base64.decodeEither(Array(short.utf8)) == Array(bytes.utf8))
+        #expect(Base64.decodeLenient(Array(short.utf8)) == Array(bytes.utf8))
     }
 
     @Test("the alphabets differ in two characters")
@@ -26,7 +26,7 @@ struct Base64Tests {
         #expect(Base64.text(of: bytes, as: .url) == "--__")
         #expect(Base64.decode(Array("--__".utf8)) == nil)
         #expect(Base64.decode(Array("++//".utf8), as: .url) == nil)
-        #expect(Base64.decodeEither(Array("+-/_".utf8)) == bytes)
+        #expect(Base64.decodeLenient(Array("+-/_".utf8)) == bytes)
     }
 
     @Test("only the canonical encoding is accepted", arguments: 0...33)

@@ -28,7 +28,7 @@ struct FileContentsTests {
 
     private func failure(_ path: String, isRegular: Bool = false) -> FileReadError? {
         do throws(FileReadError) {
-            _ = try FileContents(path: path, sizeMax: 100, isRegular: isRegular, writerPatience: 1)
+            _ = try FileContents(path: path, maxSize: 100, isRegular: isRegular, writerTimeout: 1)
             return nil
         } catch {
             return error
@@ -37,26 +37,26 @@ struct FileContentsTests {
 
     @Test("unreadable files fail without blocking")
     func endless() throws {
-        let folder = try TestDirectory()
-        #expect(self.failure(folder.path) == .directory)
-        #expect(self.failure("\(folder.path)/file") == .system(ENOENT))
-        #expect(self.failure("\(folder.path)/file")?.isMissing == true)
-        let pipe = try folder.pipe()
-        #expect(self.failure(pipe) == .silentPipe)
-        #expect(self.failure(pipe, isRegular: true) == .noOrdinaryFile)
-        #expect(self.failure("/dev/zero", isRegular: true) == .noOrdinaryFile)
+        let directory = try TestDirectory()
+        #expect(self.failure(directory.path) == .directory)
+        #expect(self.failure("\(directory.path)/file") == .system(ENOENT))
+        #expect(self.failure("\(directory.path)/file")?.isMissing == true)
+        let pipe = try directory.pipe()
+        #expect(self.failure(pipe) == .pipeWithoutWriter)
+        #expect(self.failure(pipe, isRegular: true) == .notRegularFile)
+        #expect(self.failure("/dev/zero", isRegular: true) == .notRegularFile)
     }
 
     @Test("an oversized file is read only slightly past the limit")
     func long() throws {
-        let zeros = try FileContents(path: "/dev/zero", sizeMax: 100)
+        let zeros = try FileContents(path: "/dev/zero", maxSize: 100)
         #expect((101...65_636).contains(zeros.bytes.count))
     }
 
     @Test("a pipe is read to its end, however late its writer writes")
     func pipe() throws {
-        let folder = try TestDirectory()
-        let path = try folder.pipe()
+        let directory = try TestDirectory()
+        let path = try directory.pipe()
         // A descriptor for both ends opens without waiting.
         let writer = open(path, O_RDWR)
         try #require(writer >= 0)
@@ -65,7 +65,7 @@ struct FileContentsTests {
             _ = write(writer, text, text.count)
             close(writer)
         }
-        let file = try FileContents(path: path, sizeMax: 100, writerPatience: 1)
+        let file = try FileContents(path: path, maxSize: 100, writerTimeout: 1)
         #expect(file.bytes == text)
         #expect(file.status.st_mode & S_IFMT == S_IFIFO)
     }

@@ -10,23 +10,23 @@ import Testing
         ("\u{202E}abc\u{2066}\u{200F}\u{61C}", #"\u{202e}abc\u{2066}\u{200f}\u{61c}"#),
         ("\u{FEFF}a\u{E0041}", #"\u{feff}a\u{e0041}"#),
     ])
-    func stays_on_its_line_and_in_its_order(text: String, shown: String) {
-        #expect(TextSanitizer.of(text) == shown)
+    func escapes_control_and_bidi_characters(text: String, shown: String) {
+        #expect(TextSanitizer.sanitize(text) == shown)
     }
 
     @Test func invalid_UTF8_is_replaced() {
         let text = String(decoding: [0x61, 0xFF, 0x9B, 0x62] as [UInt8], as: UTF8.self)
-        #expect(TextSanitizer.of(text) == "a\u{FFFD}\u{FFFD}b")
+        #expect(TextSanitizer.sanitize(text) == "a\u{FFFD}\u{FFFD}b")
     }
 
-    @Test func is_shortened_between_characters_and_says_so() {
+    @Test func truncates_between_characters_with_an_ellipsis() {
         let shortened = ["", "", "", "…", "a…", "a…", "aé…", "aé€b"]
-        #expect((0...7).map { TextSanitizer.shortened("aé€b", to: $0) } == shortened)
-        #expect((0...7).map { TextSanitizer.of("aé€b", bytesMax: $0) } == shortened)
+        #expect((0...7).map { TextSanitizer.truncated("aé€b", to: $0) } == shortened)
+        #expect((0...7).map { TextSanitizer.sanitize("aé€b", maxBytes: $0) } == shortened)
     }
 
     @Test func keeps_its_escapes_whole() {
-        let shortened = (8...13).map { TextSanitizer.of("ab\u{1B}\n[2J", bytesMax: $0) }
+        let shortened = (8...13).map { TextSanitizer.sanitize("ab\u{1B}\n[2J", maxBytes: $0) }
         #expect(shortened == ["ab…", "ab…", "ab…", #"ab\u{1b}…"#, #"ab\u{1b}…"#, #"ab\u{1b}\n[2J"#])
     }
 }

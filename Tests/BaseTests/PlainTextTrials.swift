@@ -9,10 +9,10 @@ import Testing
         "\u{301}", "\0", "\u{FFFD}",
     ]
 
-    @Test func stays_on_its_line_and_gives_no_orders() async throws {
-        try await tryInputs(1_000) { maker in
+    @Test func output_has_no_control_characters() async throws {
+        try await checkProperty(1_000) { maker in
             let text = maker.text(of: Self.pieces, below: 12)
-            let plain = TextSanitizer.of(text)
+            let plain = TextSanitizer.sanitize(text)
             let isPlain = plain.unicodeScalars.allSatisfy { scalar in
                 switch scalar.properties.generalCategory {
                 case .control, .lineSeparator, .paragraphSeparator: false
@@ -21,12 +21,12 @@ import Testing
                 }
             }
             try #require(isPlain, "\(text.debugDescription)")
-            try #require(TextSanitizer.of(plain) == plain, "\(text.debugDescription)")
-            let length = TextSanitizer.mark.utf8.count + maker.below(plain.utf8.count + 3)
-            let short = TextSanitizer.of(text, bytesMax: length)
+            try #require(TextSanitizer.sanitize(plain) == plain, "\(text.debugDescription)")
+            let length = TextSanitizer.ellipsis.utf8.count + maker.below(plain.utf8.count + 3)
+            let short = TextSanitizer.sanitize(text, maxBytes: length)
             // An escape has nine bytes at most.
             try #require(short.utf8.count <= length && short.utf8.count > min(length, plain.utf8.count) - 9)
-            try #require(short == plain || short.hasSuffix(TextSanitizer.mark))
+            try #require(short == plain || short.hasSuffix(TextSanitizer.ellipsis))
             try #require(short == plain || plain.unicodeScalars.starts(with: short.unicodeScalars.dropLast()))
         }
     }

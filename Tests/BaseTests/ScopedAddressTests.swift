@@ -7,18 +7,18 @@ import Testing
         ("10.0.0.7", "10.0.0.7"), ("::1", "::1"), ("FD00:0:0::07", "fd00::7"), ("fe80::7%eth0", "fe80::7%eth0"),
         ("::ffff:10.0.0.7", "::ffff:10.0.0.7"),
     ])
-    func an_address_has_one_text(written: String, text: String) {
+    func text_is_canonical(written: String, text: String) {
         #expect(ScopedAddress(written)?.text == text)
     }
 
     @Test(arguments: [
         "", "app", "10.0.0", "10.0.0.256", "10.0.0.7%eth0", "fe80::7%", "fe80::7%eth0 ", "[::1]", "10.0.0.7:80",
     ])
-    func other_text_is_no_address(text: String) {
+    func invalid_text_is_rejected(text: String) {
         #expect(ScopedAddress(text) == nil)
     }
 
-    @Test func bytes_are_taken_by_their_number() {
+    @Test func byte_count_is_validated() {
         #expect(ScopedAddress(bytes: [127, 0, 0, 1])?.text == "127.0.0.1")
         #expect(ScopedAddress(bytes: [127, 0, 0]) == nil)
     }

@@ -8,7 +8,7 @@ import Testing
         let wanted = try #require(HostLookup.addresses(of: host, port: 0).first)
         let descriptor = socket(wanted.family, CInt(SOCK_STREAM.rawValue), 0)
         defer { close(descriptor) }
-        try #require(wanted.use { bind(descriptor, $0, $1) } == 0)
+        try #require(wanted.withSockAddr { bind(descriptor, $0, $1) } == 0)
         let own = try #require(SocketAddressBytes(boundTo: descriptor)?.numericHost)
         #expect(own.host == host)
         #expect(own.port > 0)
@@ -24,11 +24,11 @@ import Testing
         #expect(SocketAddressBytes(unixPath: "") == nil)
     }
 
-    @Test func what_is_no_socket_has_no_address() {
+    @Test func an_invalid_descriptor_has_no_address() {
         #expect(SocketAddressBytes(boundTo: -1) == nil)
     }
 
-    @Test func a_host_without_an_address_says_why() {
+    @Test func an_unknown_host_throws() {
         #expect(throws: HostLookup.Failure.self) { try HostLookup.addresses(of: "no such host", port: 1) }
     }
 }

@@ -13,7 +13,7 @@ import Testing
         return String(decoding: text.prefix(length).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    @Test func both_texts_are_of_the_present_second() {
+    @Test func both_formats_show_the_current_second() {
         for _ in 0..<50 {
             var clock = WallClock()
             let before = time(nil)

@@ -9,8 +9,8 @@ struct SimulatedAttackerTests {
     /// The state that only members may change.
     private func state(_ node: TestNode) async -> [String] {
         let report = await node.service.report()
-        return report.members.map { "\($0.identity) \($0.state) \($0.address) \($0.facts)" }
-            + report.decisions.map { "\($0)" } + ["\(report.rememberedSenders)"]
+        return report.members.map { "\($0.identity) \($0.state) \($0.address) \($0.metadata)" }
+            + report.overrides.map { "\($0)" } + ["\(report.rememberedSenders)"]
     }
 
     private func packets(_ node: TestNode, _ outcome: String, _ transport: TrafficCount.Transport) async -> UInt64 {
@@ -26,8 +26,8 @@ struct SimulatedAttackerTests {
 
     @Test("random and oversized packets are counted and rarely logged, and change no state")
     func randomPackets() async throws {
-        let folder = try TestStateDirectory()
-        let node = try TestNode("one", security: folder.writeKeys(1))
+        let directory = try TestStateDirectory()
+        let node = try TestNode("one", security: directory.writeKeys(1))
         let place = try await node.start()
         let wire = try await RecordingUDPRelay.open()
         var generator = DeterministicGenerator(state: 1)
@@ -52,14 +52,14 @@ struct SimulatedAttackerTests {
 
     @Test("replayed packets change no state and get no response, even behind NAT")
     func replayedPackets() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let wire = try await RecordingUDPRelay.open()
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         // All packets from `one` to `two` pass through the relay.
         let two = try TestNode("two", seeds: [seed], security: security, advertise: wire.address)
-        try wire.handOn(to: try await two.start())
+        try wire.forward(to: try await two.start())
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
             try await two.untilOthers("one")
@@ -85,8 +85,8 @@ struct SimulatedAttackerTests {
 
     @Test("a connection with another protocol or an oversized frame is closed")
     func foreignConnections() async throws {
-        let folder = try TestStateDirectory()
-        let node = try TestNode("one", security: folder.writeKeys(1))
+        let directory = try TestStateDirectory()
+        let node = try TestNode("one", security: directory.writeKeys(1))
         let place = try await node.start()
         try await withNodes([node]) {
             let before = await self.state(node)
@@ -111,8 +111,8 @@ struct SimulatedAttackerTests {
 
     @Test("idle connections time out or are evicted, so members can still connect")
     func silentConnections() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         // The other node must connect before the idle connections time out, even on a busy machine.
         var gossip = TestNode.gossip
         gossip.exchangeTimeout = .seconds(8)
@@ -123,7 +123,7 @@ struct SimulatedAttackerTests {
         let two = try TestNode("two", seeds: [seed], security: security)
         try await two.start()
         try await withNodes([one, two]) {
-            try await two.told.until { $0.joins == 1 }
+            try await two.observed.until { $0.joins == 1 }
             try await streams[0].isClosed.until { $0 }
             #expect(await self.packets(one, "refused", .tcp) >= 1)
             for stream in streams { try await stream.isClosed.until { $0 } }
@@ -133,15 +133,15 @@ struct SimulatedAttackerTests {
 
     @Test("a replayed request is rejected")
     func replayedRequests() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         guard case .keyFile(let path) = security else { return }
         let ring = try KeyFile.read(at: path)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let asking = MemberIdentity(name: "asking", epoch: 5)
         let max = GossipSettings().transferMax
-        var sealer = PacketSealer(own: asking, cluster: "test", security: .sealed(ring), transferMax: max)
+        var sealer = PacketSealer(local: asking, cluster: "test", security: .sealed(ring), transferMax: max)
         // An authentic but meaningless request is accepted, and the connection is then closed.
         let sealed = sealer.request([1])
         let request = try #require(sealed)

@@ -9,8 +9,8 @@ import Testing
 struct CertificateTests {
     @Test("members with the cluster key can fetch certificates and are notified of changes")
     func exchange() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let two = try TestNode("two", seeds: [try await one.start()], security: security)
         try await two.start()
@@ -18,14 +18,14 @@ struct CertificateTests {
             try await one.untilOthers("two")
             try await two.untilOthers("one")
             // A node sends the request only after it has learned that the other member supports it.
-            try await two.told.until { $0.view?.members.allSatisfy { $0.protocolNumber != nil } == true }
+            try await two.observed.until { $0.view?.members.allSatisfy { $0.protocolNumber != nil } == true }
             one.certificates.withLockedValue { $0 = Array(" answered".utf8) }
             one.service.announceCertificates(77)
-            try await two.told.until { $0.digests["one"] == 77 }
-            let answer = await two.service.askForCertificates(of: "one", Array("asked".utf8))
-            #expect(answer.map { String(decoding: $0, as: UTF8.self) } == "asked answered")
-            #expect(await two.service.askForCertificates(of: "nobody", []) == nil)
-            #expect(await one.service.askForCertificates(of: "two", []) == nil)
+            try await two.observed.until { $0.digests["one"] == 77 }
+            let response = await two.service.requestCertificates(of: "one", Array("asked".utf8))
+            #expect(response.map { String(decoding: $0, as: UTF8.self) } == "asked answered")
+            #expect(await two.service.requestCertificates(of: "nobody", []) == nil)
+            #expect(await one.service.requestCertificates(of: "two", []) == nil)
         }
     }
 
@@ -37,11 +37,11 @@ struct CertificateTests {
         try await withNodes([one, two]) {
             try await two.untilOthers("one")
             one.certificates.withLockedValue { $0 = [1] }
-            #expect(await two.service.askForCertificates(of: "one", [2]) == nil)
+            #expect(await two.service.requestCertificates(of: "one", [2]) == nil)
             let runner = one.service.runner
             let question = [UInt8](repeating: 9, count: 40)
             #expect(
-                try await runner.eventLoop.submit { runner.answerForCertificates(question, of: "two") }.get() == nil
+                try await runner.eventLoop.submit { runner.respondToCertificateRequest(question, of: "two") }.get() == nil
             )
         }
     }

@@ -12,10 +12,10 @@ struct JoiningTests {
         let one = try TestNode("one")
         try await one.start()
         try await withNodes([one]) {
-            try await one.told.until { $0.joins == 1 && $0.view?.living.count == 1 }
+            try await one.observed.until { $0.joins == 1 && $0.view?.live.count == 1 }
             let report = await one.service.report()
             #expect(report.members.map(\.identity.name) == ["one"])
-            #expect(report.isJoined && report.isInsecure && report.members[0].isOwn)
+            #expect(report.isJoined && report.isInsecure && report.members[0].isLocal)
         }
     }
 
@@ -29,7 +29,7 @@ struct JoiningTests {
         two.load.withLockedValue {
             $0 = LoadReport(counts: [.init(key: key, inFlight: 5)], inFlight: 5, connections: 9, accepted: 11)
         }
-        two.opinions.withLockedValue { $0 = [HealthReport(key: key, isUp: true, streak: 3, ageMilliseconds: 10)] }
+        two.healthReports.withLockedValue { $0 = [HealthReport(key: key, isUp: true, streak: 3, ageMilliseconds: 10)] }
         try await two.start()
         try await three.start()
         try await withNodes([one, two, three]) {
@@ -37,19 +37,19 @@ struct JoiningTests {
             try await two.untilOthers("one", "three")
             try await three.untilOthers("one", "two")
             for node in [two, three] {
-                try await node.told.until { $0.joins == 1 }
-                #expect(node.told.value.othersWhenJoined.contains("one"))
+                try await node.observed.until { $0.joins == 1 }
+                #expect(node.observed.value.othersWhenJoined.contains("one"))
             }
             for node in [one, three] {
-                try await node.told.until { told in
+                try await node.observed.until { told in
                     told.loads[two.identity]?.contains { $0.counts.first?.inFlight == 5 } ?? false
                 }
-                try await node.told.until { $0.opinions[two.identity]?.contains { $0.key == key && $0.isUp } ?? false }
+                try await node.observed.until { $0.healthReports[two.identity]?.contains { $0.key == key && $0.isUp } ?? false }
             }
             let member = await one.service.report().members.first { $0.identity.name == "two" }
             #expect(member?.inFlight == 5 && member?.connections == 9 && member?.accepted == 11)
             #expect(member?.lastHeardAge.map { $0 < .seconds(5) } ?? false)
-            #expect(member?.facts.zone == "here")
+            #expect(member?.metadata.zone == "here")
         }
     }
 
@@ -69,7 +69,7 @@ struct JoiningTests {
     }
 
     @Test("changed health reports are sent with the next load report")
-    func opinionsChange() async throws {
+    func healthReportsChange() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed], interval: .milliseconds(300))
@@ -78,12 +78,12 @@ struct JoiningTests {
             try await two.untilOthers("one")
             let key = BackendKey(rawValue: 7)
             for streak in 1...3 as ClosedRange<UInt16> {
-                two.opinions.withLockedValue {
+                two.healthReports.withLockedValue {
                     $0 = [HealthReport(key: key, isUp: streak != 2, streak: streak, ageMilliseconds: 0)]
                 }
-                two.service.opinionsChanged()
-                try await one.told.until { told in
-                    told.opinions[two.identity]?.contains { $0.isUp == (streak != 2) && $0.streak == streak } ?? false
+                two.service.healthReportsChanged()
+                try await one.observed.until { told in
+                    told.healthReports[two.identity]?.contains { $0.isUp == (streak != 2) && $0.streak == streak } ?? false
                 }
             }
         }

@@ -7,10 +7,10 @@ import Testing
 struct KeyTests {
     @Test("a node with the wrong key cannot join and stays unknown")
     func wrongKey() async throws {
-        let folder = try TestStateDirectory()
-        let one = try TestNode("one", security: folder.writeKeys(1))
+        let directory = try TestStateDirectory()
+        let one = try TestNode("one", security: directory.writeKeys(1))
         let seed = try await one.start()
-        let stranger = try TestNode("two", seeds: [seed], security: folder.writeKeys(2, name: "other.key"))
+        let stranger = try TestNode("two", seeds: [seed], security: directory.writeKeys(2, name: "other.key"))
         try await stranger.start()
         try await withNodes([one, stranger]) {
             // The node tries TCP to join and UDP to probe.
@@ -18,18 +18,18 @@ struct KeyTests {
                 try await one.log.until("fault=unknown_key", "transport=\(transport.rawValue)")
             }
             try await stranger.log.until("without responding: this node has a different key")
-            #expect(one.told.value.view?.members.count == 1)
-            #expect(stranger.told.value.joins == 0 && stranger.told.value.view?.members.count == 1)
+            #expect(one.observed.value.view?.members.count == 1)
+            #expect(stranger.observed.value.joins == 0 && stranger.observed.value.view?.members.count == 1)
         }
     }
 
     @Test("a key mismatch is logged once by the node and once by each member")
     func saysOnce() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let members = [try TestNode("one", security: security), try TestNode("two", security: security)]
         let seeds = [try await members[0].start(), try await members[1].start()]
-        let stranger = try TestNode("three", seeds: seeds, security: folder.writeKeys(2, name: "other.key"))
+        let stranger = try TestNode("three", seeds: seeds, security: directory.writeKeys(2, name: "other.key"))
         try await stranger.start()
         try await withNodes(members + [stranger]) {
             for member in members { try await member.untilDropped(.tcp, .unknownKey, atLeast: 4) }
@@ -44,8 +44,8 @@ struct KeyTests {
 
     @Test("a node without a key or with another cluster name cannot join")
     func otherCluster() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let careless = try TestNode("two", seeds: [seed])
@@ -55,18 +55,18 @@ struct KeyTests {
         try await withNodes([one, careless, neighbour]) {
             try await one.log.until("fault=unsealed")
             try await one.log.until("fault=bad_seal")
-            #expect(one.told.value.view?.members.count == 1)
+            #expect(one.observed.value.view?.members.count == 1)
             for node in [careless, neighbour] {
                 try await node.log.until("or cluster name (cluster.name)")
-                #expect(node.told.value.joins == 0)
+                #expect(node.observed.value.joins == 0)
             }
         }
     }
 
     @Test("keys can be rotated while the cluster runs")
     func rotate() async throws {
-        let folder = try TestStateDirectory()
-        let keys = try ["one.key", "two.key", "three.key"].map { try folder.writeKeys(1, name: $0) }
+        let directory = try TestStateDirectory()
+        let keys = try ["one.key", "two.key", "three.key"].map { try directory.writeKeys(1, name: $0) }
         // Avoid false failures, even on a busy machine.
         var patient = TestNode.gossip
         patient.suspicion = .seconds(30) ... .seconds(30)
@@ -84,22 +84,22 @@ struct KeyTests {
             for ring in [[1, 2], [2, 1], [2]] as [[UInt64]] {
                 for node in nodes {
                     switch ring {
-                    case [1, 2]: try folder.writeKeys(1, 2, name: "\(node.name).key")
-                    case [2, 1]: try folder.writeKeys(2, 1, name: "\(node.name).key")
-                    default: try folder.writeKeys(2, name: "\(node.name).key")
+                    case [1, 2]: try directory.writeKeys(1, 2, name: "\(node.name).key")
+                    case [2, 1]: try directory.writeKeys(2, 1, name: "\(node.name).key")
+                    default: try directory.writeKeys(2, name: "\(node.name).key")
                     }
                     let keys = try #require(try node.service.readKeys())
                     node.service.replaceKeys(keys)
                     // All nodes can communicate at every step of the rotation.
                     weight += 1
-                    #expect(await node.service.decide(subject, value: weight))
+                    #expect(await node.service.setOverride(subject, value: weight))
                     let wanted = weight
-                    for other in nodes { try await other.untilDecided(subject, wanted) }
+                    for other in nodes { try await other.untilOverridden(subject, wanted) }
                     #expect(await node.service.report().keyID == keys.sealing.id.description)
                 }
             }
             for node in nodes {
-                #expect(!node.told.value.views.contains { $0.members.contains { $0.state == .dead } })
+                #expect(!node.observed.value.views.contains { $0.members.contains { $0.state == .dead } })
                 let dropped = await node.service.report().traffic
                     .filter { $0.transport == .udp && $0.outcome == "unknown_key" }
                 #expect(dropped.allSatisfy { $0.packets == 0 })
@@ -109,15 +109,15 @@ struct KeyTests {
 
     @Test("a bad key file changes nothing")
     func badFile() async throws {
-        let folder = try TestStateDirectory()
-        let one = try TestNode("one", security: folder.writeKeys(1))
+        let directory = try TestStateDirectory()
+        let one = try TestNode("one", security: directory.writeKeys(1))
         try await one.start()
         try await withNodes([one]) {
             let before = await one.service.report().keyID
-            try folder.write("cluster.key", "nonsense\n")
+            try directory.write("cluster.key", "nonsense\n")
             #expect(throws: KeyFileError.self) { try one.service.readKeys() }
             #expect(await one.service.report().keyID == before)
         }
-        #expect(throws: KeyFileError.self) { _ = try TestNode("two", security: .keyFile("\(folder.path)/none")) }
+        #expect(throws: KeyFileError.self) { _ = try TestNode("two", security: .keyFile("\(directory.path)/none")) }
     }
 }

@@ -16,7 +16,7 @@ struct LookupTests {
         var lookup = SeedLookup.Intervals()
         lookup.interval = .milliseconds(100)
         lookup.eagerInterval = .milliseconds(100)
-        lookup.find = { seeds in
+        lookup.resolve = { seeds in
             SeedTable.LookupResult(
                 addresses: seeds.map { seed in
                     names.value[seed.host].map { .success([$0]) } ?? .failure(.init(text: "unknown"))
@@ -41,17 +41,17 @@ struct LookupTests {
             // The name resolves to a socket that never responds.
             let wrong = PeerAddress(nobody.address)
             names.change { $0["seed.example"] = wrong }
-            try await two.told.until { $0.view != nil }
+            try await two.observed.until { $0.view != nil }
             try await nobody.received.until { !$0.isEmpty }
-            #expect(two.told.value.joins == 0)
+            #expect(two.observed.value.joins == 0)
             let right = PeerAddress(try SocketAddress(ipAddress: place.host, port: place.port))
             names.change { $0["seed.example"] = right }
-            try await two.told.until { $0.joins == 1 }
+            try await two.observed.until { $0.joins == 1 }
             try await two.untilOthers("one")
             try await one.untilOthers("two")
             // The member stops, and the DNS name moves to another member's address.
             try await one.kill()
-            try await two.told.until { $0.state(of: "one") == .dead }
+            try await two.observed.until { $0.state(of: "one") == .dead }
             let three = try TestNode("three")
             let next = try await three.start()
             try await withNodes([three]) {
@@ -72,7 +72,7 @@ struct LookupTests {
         let two = try TestNode("two", seeds: [ClusterSettings.Seed(host: host, port: port)])
         try await two.start()
         try await withNodes([one, two]) {
-            try await two.told.until { $0.joins == 1 }
+            try await two.observed.until { $0.joins == 1 }
             try await one.untilOthers("two")
         }
     }

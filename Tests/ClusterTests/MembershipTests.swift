@@ -18,15 +18,15 @@ struct MembershipTests {
             try await two.untilOthers("one")
             let identity = two.identity
             try await two.stop()
-            try await one.told.until { $0.state(of: "two") == .left && $0.gone == [identity] }
-            #expect(!one.told.value.views.contains { $0.members.contains { $0.state == .dead } })
+            try await one.observed.until { $0.state(of: "two") == .left && $0.gone == [identity] }
+            #expect(!one.observed.value.views.contains { $0.members.contains { $0.state == .dead } })
         }
     }
 
     @Test("a node that restarts while all seeds are down is found by its former peers")
     func restartWithoutSeeds() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let first = try SocketAddress(ipAddress: Loopback.host(), port: 0)
@@ -38,7 +38,7 @@ struct MembershipTests {
         try await three.untilOthers("one", "two")
         try await one.stop()
         try await two.stop()
-        try await three.told.until { $0.state(of: "two") == .left }
+        try await three.observed.until { $0.state(of: "two") == .left }
         let bind = try SocketAddress(ipAddress: place.host, port: place.port)
         let again = try TestNode("two", epoch: 2_000, seeds: [seed], security: security, bind: bind)
         try await again.start()
@@ -56,10 +56,10 @@ struct MembershipTests {
         two.load.withLockedValue { $0 = LoadReport(inFlight: 5) }
         try await two.start()
         try await withNodes([one]) {
-            try await one.told.until { $0.loads.values.contains { $0.contains { $0.inFlight == 5 } } }
+            try await one.observed.until { $0.loads.values.contains { $0.contains { $0.inFlight == 5 } } }
             let identity = two.identity
             try await two.kill()
-            try await one.told.until { $0.state(of: "two") == .dead && $0.gone == [identity] }
+            try await one.observed.until { $0.state(of: "two") == .dead && $0.gone == [identity] }
             let member = await one.service.report().members.first { $0.identity.name == "two" }
             #expect(member?.state == .dead && member?.inFlight == 0)
         }
@@ -67,8 +67,8 @@ struct MembershipTests {
 
     @Test("a restarted node replaces its previous epoch, whose load is dropped")
     func restart() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let before = try TestNode("two", epoch: 1_000, seeds: [seed], security: security)
@@ -79,25 +79,25 @@ struct MembershipTests {
         let after = try TestNode("two", epoch: 2_000, seeds: [seed], security: security)
         try await after.start()
         try await withNodes([one, after]) {
-            try await one.told.until { told in
-                told.view?.living.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_000) } ?? false
+            try await one.observed.until { told in
+                told.view?.live.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_000) } ?? false
             }
-            #expect(one.told.value.gone == [identity])
+            #expect(one.observed.value.gone == [identity])
             try await after.untilOthers("one")
         }
     }
 
     @Test("a node's metadata reaches the other members")
-    func tellFacts() async throws {
+    func propagatesMetadata() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed])
         try await two.start()
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
-            two.service.setFacts(MemberMetadata(host: "host", zone: "here", version: "1", isReady: true, isDraining: true))
-            try await one.told.until { told in
-                told.view?.members.contains { $0.identity.name == "two" && $0.facts.isReady && $0.facts.isDraining }
+            two.service.setMetadata(MemberMetadata(host: "host", zone: "here", version: "1", isReady: true, isDraining: true))
+            try await one.observed.until { told in
+                told.view?.members.contains { $0.identity.name == "two" && $0.metadata.isReady && $0.metadata.isDraining }
                     ?? false
             }
         }
@@ -105,8 +105,8 @@ struct MembershipTests {
 
     @Test("in a name conflict, the oldest node keeps the name and the others are renamed")
     func shareName() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let older = try TestNode("two", epoch: 1_000, seeds: [seed], security: security)
@@ -115,75 +115,75 @@ struct MembershipTests {
         let clones = try [1_003, 20_001].map { try TestNode("two", epoch: $0, seeds: [seed], security: security) }
         for clone in clones {
             try await clone.start()
-            try await clone.told.until { $0.names.count == 1 }
+            try await clone.observed.until { $0.names.count == 1 }
         }
         try await withNodes([one, older] + clones) {
             try await one.untilOthers("two", "two~2", "two~3")
             try await older.untilOthers("one", "two~2", "two~3")
             try await older.log.until("error: another node started with this node's name: keeping the name")
-            #expect(older.told.value.names.isEmpty)
+            #expect(older.observed.value.names.isEmpty)
             for clone in clones {
                 try await clone.log.until("error: node name already in use: joining under a different name")
             }
-            #expect(Set(clones.flatMap(\.told.value.names)) == ["two~2", "two~3"])
+            #expect(Set(clones.flatMap(\.observed.value.names)) == ["two~2", "two~3"])
         }
     }
 
     @Test("of two nodes with the same name and epoch, one keeps the name")
     func beginTogether() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let twins = try (0..<2).map { _ in try TestNode("two", epoch: 1_003, seeds: [seed], security: security) }
         for twin in twins { try await twin.start() }
         try await withNodes([one] + twins) {
             try await one.untilOthers("two", "two~2")
-            #expect(twins.flatMap(\.told.value.names) == ["two~2"])
+            #expect(twins.flatMap(\.observed.value.names) == ["two~2"])
         }
     }
 
     @Test("a node whose clock went back between starts takes a new epoch")
     func clockWentBack() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         let before = try TestNode("two", epoch: 2_000, seeds: [seed], security: security)
         try await before.start()
         try await one.untilOthers("two")
         try await before.kill()
-        try await one.told.until { $0.state(of: "two") == .dead }
+        try await one.observed.until { $0.state(of: "two") == .dead }
         let after = try TestNode("two", epoch: 1_000, seeds: [seed], security: security, wallClock: { 1_500 })
         try await after.start()
         try await withNodes([one, after]) {
             try await after.log.until("rejoining with a new epoch")
-            try await one.told.until { told in
-                told.view?.living.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
+            try await one.observed.until { told in
+                told.view?.live.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
             }
             try await after.untilOthers("one")
-            #expect(after.told.value.names.isEmpty)
+            #expect(after.observed.value.names.isEmpty)
         }
     }
 
     @Test("a purged node whose clock went back also takes a new epoch")
     func clockWentBackLater() async throws {
-        let folder = try TestStateDirectory()
-        let security = try folder.writeKeys(1)
+        let directory = try TestStateDirectory()
+        let security = try directory.writeKeys(1)
         var settings = TestNode.gossip
-        settings.deadMemory = .milliseconds(200)
+        settings.deadRetention = .milliseconds(200)
         let one = try TestNode("one", security: security, gossip: settings)
         let seed = try await one.start()
         let before = try TestNode("two", epoch: 2_000, seeds: [seed], security: security)
         try await before.start()
         try await one.untilOthers("two")
         try await before.kill()
-        try await one.told.until { $0.view?.members.count == 1 }
+        try await one.observed.until { $0.view?.members.count == 1 }
         let after = try TestNode("two", epoch: 1_000, seeds: [seed], security: security, wallClock: { 1_500 })
         try await after.start()
         try await withNodes([one, after]) {
-            try await one.told.until { told in
-                told.view?.living.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
+            try await one.observed.until { told in
+                told.view?.live.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
             }
             try await after.untilOthers("one")
         }
@@ -200,8 +200,8 @@ struct MembershipTests {
             let runner = one.service.runner
             try await runner.eventLoop.submit { runner.socket?.close() }.get()
             try await one.log.until("cluster UDP socket failed")
-            let views = two.told.value.loads.values.map(\.count).reduce(0, +)
-            try await two.told.until { $0.loads.values.map(\.count).reduce(0, +) > views + 5 }
+            let views = two.observed.value.loads.values.map(\.count).reduce(0, +)
+            try await two.observed.until { $0.loads.values.map(\.count).reduce(0, +) > views + 5 }
         }
     }
 
@@ -217,11 +217,11 @@ struct MembershipTests {
         try await runner.eventLoop.submit { runner.socket?.close() }.get()
         let wire = try await RecordingUDPRelay.open(port: place.port)
         try await withNodes([one, two]) {
-            try await one.told.until { told in
+            try await one.observed.until { told in
                 told.view?.members.contains { $0.identity.name == "two" && $0.isTCPOnly && $0.state == .alive } ?? false
             }
             try await one.log.until("member is reachable over TCP but not UDP")
-            #expect(one.told.value.gone.isEmpty)
+            #expect(one.observed.value.gone.isEmpty)
             let taken = await two.service.report().traffic
                 .first { $0.direction == .in && $0.transport == .tcp && $0.outcome == "taken" }
             #expect(taken.map { $0.packets > 0 } ?? false)

@@ -18,62 +18,62 @@ struct OperatorTests {
         try await withNodes([one, two]) {
             try await one.untilOthers("three", "two")
             try await two.untilOthers("one", "three")
-            #expect(await one.service.forget("three") == .living(.alive))
-            #expect(await one.service.forget("one") == .own)
+            #expect(await one.service.forget("three") == .live(.alive))
+            #expect(await one.service.forget("one") == .localNode)
             #expect(await one.service.forget("four") == .unknown)
             try await three.kill()
-            for node in [one, two] { try await node.told.until { $0.state(of: "three") == .dead } }
+            for node in [one, two] { try await node.observed.until { $0.state(of: "three") == .dead } }
             let gone = await one.service.report().members.first { $0.identity.name == "three" }?.goneAge
             #expect(gone.map { $0 < .seconds(60) } == true)
             #expect(await two.service.forget("three") == .done)
-            for node in [one, two] { try await node.told.until { $0.state(of: "three") == nil } }
+            for node in [one, two] { try await node.observed.until { $0.state(of: "three") == nil } }
             #expect(await two.service.forget("three") == .unknown)
         }
     }
 
     @Test("members respond to peer queries, and unresponsive ones are reported", arguments: [false, true])
     func inquiries(isSealed: Bool) async throws {
-        let folder = try TestStateDirectory()
+        let directory = try TestStateDirectory()
         // The nodes read their keys from this directory.
-        defer { withExtendedLifetime(folder) {} }
-        let security = isSealed ? try folder.writeKeys(7) : .insecure
+        defer { withExtendedLifetime(directory) {} }
+        let security = isSealed ? try directory.writeKeys(7) : .insecure
         let one = try TestNode("one", security: security)
-        #expect(await one.service.inquire([1]).isEmpty)
+        #expect(await one.service.queryPeers([1]).isEmpty)
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed], security: security)
         try await two.start()
         let three = try TestNode("three", seeds: [seed], security: security)
         try await three.start()
         try await withNodes([one, two]) {
-            try await one.told.until { $0.view?.living.count == 3 && $0.view?.commonProtocol == GossipProtocol.own }
+            try await one.observed.until { $0.view?.live.count == 3 && $0.view?.commonProtocol == GossipProtocol.current }
             let long = [UInt8](repeating: 65, count: 1_000_000)
             #expect(
-                await one.service.inquire(long) == [
-                    PeerQueryReply(member: "three", outcome: .answered(long + Array("three".utf8))),
-                    PeerQueryReply(member: "two", outcome: .answered(long + Array("two".utf8))),
+                await one.service.queryPeers(long) == [
+                    PeerQueryReply(member: "three", outcome: .responded(long + Array("three".utf8))),
+                    PeerQueryReply(member: "two", outcome: .responded(long + Array("two".utf8))),
                 ]
             )
-            #expect(await one.service.inquire([], of: ["two"]) == [PeerQueryReply(member: "two", outcome: .silent)])
+            #expect(await one.service.queryPeers([], of: ["two"]) == [PeerQueryReply(member: "two", outcome: .noResponse)])
             // The killed node still counts as a member but does not respond.
             try await three.kill()
-            #expect(await one.service.inquire([66], of: ["three"]) == [PeerQueryReply(member: "three", outcome: .silent)])
+            #expect(await one.service.queryPeers([66], of: ["three"]) == [PeerQueryReply(member: "three", outcome: .noResponse)])
         }
     }
 
     @Test("concurrent connectivity surveys all get the result")
     func survey() async throws {
         let one = try TestNode("one")
-        #expect(await one.service.surveyPaths() == nil)
+        #expect(await one.service.surveyConnectivity() == nil)
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed])
         try await two.start()
         try await withNodes([one, two]) {
-            try await one.told.until { $0.view?.living.count == 2 && $0.view?.commonProtocol == GossipProtocol.own }
-            async let first = one.service.surveyPaths()
-            async let second = one.service.surveyPaths()
+            try await one.observed.until { $0.view?.live.count == 2 && $0.view?.commonProtocol == GossipProtocol.current }
+            async let first = one.service.surveyConnectivity()
+            async let second = one.service.surveyConnectivity()
             for findings in await [first, second] {
                 #expect(findings?.members.map(\.name) == ["one", "two"])
-                #expect(findings?.passing == 2 && findings?.faults == [])
+                #expect(findings?.passing == 2 && findings?.failures == [])
             }
         }
     }

@@ -14,14 +14,14 @@ struct SeedTests {
         let seed = ClusterSettings.Seed(host: self.host, port: port)
         let one = try TestNode("one", seeds: [seed])
         try await one.start()
-        try await one.told.until { $0.view != nil }
-        #expect(one.told.value.joins == 0)
+        try await one.observed.until { $0.view != nil }
+        #expect(one.observed.value.joins == 0)
         let two = try TestNode("two", bind: SocketAddress(ipAddress: self.host, port: port))
         try await two.start()
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
             try await two.untilOthers("one")
-            try await one.told.until { $0.joins == 1 }
+            try await one.observed.until { $0.joins == 1 }
         }
     }
 
@@ -32,7 +32,7 @@ struct SeedTests {
         try await node.start()
         try await withNodes([node]) {
             try await node.log.until("error: cluster.address cannot reach any seed")
-            #expect(node.told.value.joins == 0)
+            #expect(node.observed.value.joins == 0)
         }
     }
 
@@ -45,7 +45,7 @@ struct SeedTests {
         let two = try TestNode("two", seeds: [ClusterSettings.Seed(host: self.host, port: port)])
         try await two.start()
         try await withNodes([one, two]) {
-            try await one.told.until { $0.joins == 1 }
+            try await one.observed.until { $0.joins == 1 }
             try await two.untilOthers("one")
             #expect(await one.service.report().traffic.allSatisfy { $0.outcome != "own" || $0.packets == 0 })
         }
@@ -63,7 +63,7 @@ struct SeedTests {
             advertise: SocketAddress(ipAddress: "127.0.0.3", port: port)
         )
         try await node.start()
-        try await withNodes([node]) { try await node.told.until { $0.joins == 1 } }
+        try await withNodes([node]) { try await node.observed.until { $0.joins == 1 } }
     }
 
     @Test("a node with unresolved seeds does not start a new cluster")
@@ -72,8 +72,8 @@ struct SeedTests {
         try await node.start()
         try await withNodes([node]) {
             try await node.log.until("cannot look up a seed")
-            try await node.told.until { $0.view != nil }
-            #expect(node.told.value.joins == 0)
+            try await node.observed.until { $0.view != nil }
+            #expect(node.observed.value.joins == 0)
             let sent = await node.service.report().traffic.filter { $0.direction == .out }
             #expect(sent.allSatisfy { $0.packets == 0 })
         }
@@ -103,7 +103,7 @@ struct SeedTests {
         try await three.start()
         try await withNodes([one, two, three]) {
             try await one.untilOthers("three", "two")
-            try await three.told.until { $0.others.contains("one") && $0.joins == 1 }
+            try await three.observed.until { $0.others.contains("one") && $0.joins == 1 }
             let addresses = await one.service.report().members.map(\.address)
             #expect(addresses.contains { $0.hasPrefix("[::1]:") })
             #expect(addresses.contains { $0.hasPrefix("127.0.0.1:") })
@@ -115,8 +115,8 @@ struct SeedTests {
         let node = try TestNode("one", bind: SocketAddress(ipAddress: "0.0.0.0", port: 0))
         try await node.start()
         try await withNodes([node]) {
-            try await node.told.until { $0.view != nil }
-            let address = try #require(node.told.value.view?.members.first?.address)
+            try await node.observed.until { $0.view != nil }
+            let address = try #require(node.observed.value.view?.members.first?.address)
             #expect(!address.isUnspecified)
         }
     }

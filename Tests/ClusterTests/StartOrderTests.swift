@@ -16,12 +16,12 @@ struct StartOrderTests {
         let nodes = try names.enumerated().map { index, name in
             try TestNode(name, seeds: fronts.map(\.seed), advertise: fronts[index].address)
         }
-        for index in order { try fronts[index].lead(to: try await nodes[index].start()) }
+        for index in order { try fronts[index].forward(to: try await nodes[index].start()) }
         try await withNodes(nodes) {
             try await nodes[0].untilOthers("two", "three")
             try await nodes[1].untilOthers("one", "three")
             try await nodes[2].untilOthers("one", "two")
-            for node in nodes { try await node.told.until { $0.joins == 1 } }
+            for node in nodes { try await node.observed.until { $0.joins == 1 } }
         }
         for front in fronts { await front.close() }
     }

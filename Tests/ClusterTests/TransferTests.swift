@@ -26,7 +26,7 @@ struct TransferTests {
     private func request(_ name: String, size: Int) throws -> [UInt8] {
         let own = MemberIdentity(name: name, epoch: 5)
         let max = GossipSettings().transferMax
-        var sealer = PacketSealer(own: own, cluster: "test", security: .insecure, transferMax: max)
+        var sealer = PacketSealer(local: own, cluster: "test", security: .insecure, transferMax: max)
         let sealed = sealer.request([UInt8](repeating: 0, count: size))
         let frame = try #require(sealed).frame
         return Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
@@ -41,7 +41,7 @@ struct TransferTests {
             // The node retries after the timeout.
             try await silent.record.until { $0.opened >= 2 && $0.closed >= 1 }
             #expect(await self.count(node, .out, "timeout") >= 1)
-            #expect(node.told.value.joins == 0)
+            #expect(node.observed.value.joins == 0)
         }
         await silent.close()
     }
@@ -55,27 +55,27 @@ struct TransferTests {
         ] as [(String, [UInt8])]
     )
     func badSeed(fault: String, words: [UInt8]) async throws {
-        let bad = try await FixedReplyServer.open(saying: words)
+        let bad = try await FixedReplyServer.open(replying: words)
         let node = try TestNode("one", seeds: [bad.seed], gossip: self.hasty)
         try await node.start()
         try await withNodes([node]) {
             try await node.log.until("fault=\(fault)", "transport=tcp")
             try await bad.record.until { $0.closed >= 1 }
             #expect(await self.count(node, .in, fault) >= 1)
-            #expect(node.told.value.joins == 0)
+            #expect(node.observed.value.joins == 0)
         }
         await bad.close()
     }
 
     @Test("a node joins through a good seed, whatever the others do")
     func goodAmongBad() async throws {
-        let bad = [try await FixedReplyServer.open(), try await FixedReplyServer.open(saying: [9, 9, 9, 9])]
+        let bad = [try await FixedReplyServer.open(), try await FixedReplyServer.open(replying: [9, 9, 9, 9])]
         let one = try TestNode("one")
         let seed = try await one.start()
         let two = try TestNode("two", seeds: bad.map(\.seed) + [seed], gossip: self.hasty)
         try await two.start()
         try await withNodes([one, two]) {
-            try await two.told.until { $0.joins == 1 }
+            try await two.observed.until { $0.joins == 1 }
             try await two.untilOthers("one")
         }
         for listener in bad { await listener.close() }
@@ -137,7 +137,7 @@ struct TransferTests {
         let begun = try await loop.submit {
             let client = GossipTCPClient(frameMax: 1_000, timeout: .seconds(30), eventLoop: loop)
             let begun = (0..<GossipTCPClient.exchangesMax + 3).map { _ in
-                client.begin(to: address, request: [1], foresee: { _ in nil }, completion: { _ in })
+                client.begin(to: address, request: [1], precheck: { _ in nil }, completion: { _ in })
             }
             return (begun, NIOLoopBound(client, eventLoop: loop))
         }.get()

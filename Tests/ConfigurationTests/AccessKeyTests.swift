@@ -5,7 +5,7 @@ import Testing
 @Suite("Authentication and CORS settings")
 struct AccessSettingsTests {
     @Test("routes inherit and override the listener's settings")
-    func levels() throws {
+    func inheritance() throws {
         let yaml = """
             pools: {api: {backends: ["10.0.0.1:80"]}}
             listeners:
@@ -30,10 +30,10 @@ struct AccessSettingsTests {
             claimHeaders: [Route.HeaderLine(name: "x-u", value: "sub")]
         )
         #expect(routes[1].authentication == .token(tokens))
-        #expect(routes[1].crossOrigin == Route.CORS(origins: ["https://a.example"]))
+        #expect(routes[1].cors == Route.CORS(origins: ["https://a.example"]))
         #expect(routes[1].requestHeaders.set == [Route.HeaderLine(name: "x-request-id", value: "${request_id}")])
-        #expect(routes[2].authentication == nil && routes[2].crossOrigin != nil)
-        #expect(routes[3].authentication == .password(Route.BasicAuth(file: "/etc/apus/users")))
+        #expect(routes[2].authentication == nil && routes[2].cors != nil)
+        #expect(routes[3].authentication == .basicAuth(Route.BasicAuth(file: "/etc/apus/users")))
         #expect(routes[3].requestHeaders.set.isEmpty && routes[3].responseHeaders.set.count == 1)
     }
 
@@ -56,17 +56,17 @@ struct AccessSettingsTests {
         let routes = try load(yaml).listeners[0].routes
         var passwords = Route.BasicAuth(users: ["alice": "{PLAIN}a"], userHeader: "X-User")
         passwords.realm = "Team"
-        #expect(routes[0].authentication == .password(passwords))
+        #expect(routes[0].authentication == .basicAuth(passwords))
         let open = Route.CORS(methods: ["GET"], headers: ["x-a"], exposedHeaders: ["x-b"], maxAge: .seconds(600))
-        #expect(routes[0].crossOrigin == open)
+        #expect(routes[0].cors == open)
         let service = Route.ForwardAuth(
             pool: 1,
             path: "/verify?a=b",
             copiedHeaders: ["Remote-User"],
-            signIn: "https://auth.example/"
+            loginURL: "https://auth.example/"
         )
-        #expect(routes[1].authentication == .service(service))
-        #expect(routes[1].crossOrigin?.allowsCredentials == true && routes[1].crossOrigin?.origins?.count == 2)
+        #expect(routes[1].authentication == .forwardAuth(service))
+        #expect(routes[1].cors?.allowsCredentials == true && routes[1].cors?.origins?.count == 2)
     }
 
     @Test(
@@ -96,7 +96,7 @@ struct AccessSettingsTests {
             ("cors: {origins: [\"*\", \"https://a.example\"]}", "leave the others out"),
         ]
     )
-    func faults(keys: String, expected: String) {
+    func reportsErrors(keys: String, expected: String) {
         let errors = failures(of: Sample.routes("- {\(keys), pool: api}"))
         #expect(errors.count == 1 && errors[0].contains(expected), "\(errors)")
     }
@@ -118,7 +118,7 @@ struct AccessSettingsTests {
             ("address: \"10.0.0.1:443\", tls: {certificates: /a}", false), ("socket: http", true),
         ]
     )
-    func secrecy(place: String, isWarned: Bool) throws {
+    func plaintextWarning(place: String, isWarned: Bool) throws {
         let yaml = "pools: {a: {backends: x:1}}\nlisteners: {web: {\(place), basic_auth: /u, pool: a}}\n"
         var warnings: [String] = []
         _ = try Configuration.load(

@@ -115,14 +115,14 @@ struct AdminTests {
             ("metrics: {}", "metrics.address: required key is missing; where Prometheus scrapes /metrics"),
         ]
     )
-    func faults(line: String, message: String) {
+    func reportsErrors(line: String, message: String) {
         let found = failures(of: Sample.root(line))
         #expect(found.count == 1 && found.first?.contains(" error: " + message) == true, "\(found)")
     }
 
     @Test("the highest per-instance port limits the instance number")
     func instances() throws {
-        #expect(try load(Sample.root("admin: off")).operatorInstanceMax == nil)
-        #expect(try load(Sample.root("metrics: {address: \"127.0.0.1:65530\"}")).operatorInstanceMax == 6)
+        #expect(try load(Sample.root("admin: off")).maxAdminInstance == nil)
+        #expect(try load(Sample.root("metrics: {address: \"127.0.0.1:65530\"}")).maxAdminInstance == 6)
     }
 }

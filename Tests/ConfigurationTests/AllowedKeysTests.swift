@@ -11,7 +11,7 @@ import Testing
 
     @Test("a key that the parser learns is closed to tenants until it is listed")
     func newKeyIsClosed() throws {
-        let report = ValidationReport(ofPart: "container a")
+        let report = ValidationReport(forFragment: "container a")
         let tree = try #require(YAMLReader.tree(of: "{algorithm: maglev, plugin: a}", report: report))
         let pool = ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report, schemaPath: "pools")
         _ = Section(pool, keys: ["algorithm", "plugin"])
@@ -22,7 +22,7 @@ import Testing
     func releasedKeysStayOpen(name: String) throws {
         let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
         let report = ValidationReport(file: name)
-        report.begin(SharedFragment(name: name, places: [:], matches: [:], folder: "/etc"))
+        report.begin(SharedFragment(name: name, localPaths: [:], includeMatches: [:], directory: "/etc"))
         let tree = try #require(YAMLReader.tree(of: yaml, report: report, source: report.addSource(named: name)))
         _ = Configuration.read(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         let rejected = report.errors.filter { $0.message.hasPrefix("allowed only") }.map(\.path)

@@ -4,14 +4,14 @@ import Testing
 
 @Suite("Response settings")
 struct ResponseSettingsTests {
-    private func answers(_ lines: String...) throws -> ResponseSettings {
+    private func responseSettings(_ lines: String...) throws -> ResponseSettings {
         let text = lines.map { "    \($0)\n" }.joined()
-        return try #require(try load(Sample.listener() + text).listeners.first?.answers)
+        return try #require(try load(Sample.listener() + text).listeners.first?.responseSettings)
     }
 
     @Test("the extension sets an error page's format, and exact statuses come first")
     func pages() throws {
-        let answers = try answers(
+        let settings = try responseSettings(
             "error_pages: {5xx: [/a.html, /a.JSON], 503: /b.htm, 404: /c.txt, 4xx: /d.http}",
             "intercept_errors: [5xx, 404]"
         )
@@ -19,10 +19,10 @@ struct ResponseSettingsTests {
             (503...503, .html, "/b.htm"), (404...404, .txt, "/c.txt"), (500...599, .html, "/a.html"),
             (500...599, .json, "/a.JSON"), (400...499, .http, "/d.http"),
         ]
-        #expect(answers.pages == expected.map { .init(statuses: $0, format: $1, path: $2) })
-        #expect(answers.intercepted == [500...599, 404...404])
-        #expect(try self.answers("intercept_errors: off").intercepted == [])
-        #expect(try self.answers("intercept_errors: 5xx").intercepted == [500...599])
+        #expect(settings.errorPages == expected.map { .init(statuses: $0, format: $1, path: $2) })
+        #expect(settings.interceptedStatuses == [500...599, 404...404])
+        #expect(try self.responseSettings("intercept_errors: off").interceptedStatuses == [])
+        #expect(try self.responseSettings("intercept_errors: 5xx").interceptedStatuses == [500...599])
     }
 
     @Test("error page files are validated")
@@ -37,29 +37,29 @@ struct ResponseSettingsTests {
                 return []
             }
         )
-        #expect(files == [.page("/a.html")])
+        #expect(files == [.errorPage("/a.html")])
     }
 
     @Test("compression is a boolean or a mapping")
     func compression() throws {
-        #expect(try answers("compression: true").compression == .init())
-        #expect(try answers("compression: off").compression?.isOn == false)
-        #expect(try answers().compression == nil)
-        let own = try answers(
+        #expect(try responseSettings("compression: true").compression == .init())
+        #expect(try responseSettings("compression: off").compression?.isEnabled == false)
+        #expect(try responseSettings().compression == nil)
+        let own = try responseSettings(
             "compression: {encodings: gzip, types: [text/*, Application/JSON], min_size: 0B, level: 9}"
         )
         #expect(
             own.compression
-                == .init(encodings: [.gzip], types: ["text/*", "application/json"], sizeMin: 0, level: 9)
+                == .init(encodings: [.gzip], types: ["text/*", "application/json"], minSize: 0, level: 9)
         )
-        #expect(try answers("compression: {types: \"*/*\"}").compression?.types == ["*"])
+        #expect(try responseSettings("compression: {types: \"*/*\"}").compression?.types == ["*"])
     }
 
     @Test("rewrite_back is a boolean or a mapping of replacements")
     func rewriteBack() throws {
-        #expect(try answers("rewrite_back: true").rewriteBack == .init(scope: .all))
-        #expect(try answers("rewrite_back: false").rewriteBack == .init(scope: .nothing))
-        let texts = try answers(
+        #expect(try responseSettings("rewrite_back: true").rewriteBack == .init(scope: .all))
+        #expect(try responseSettings("rewrite_back: false").rewriteBack == .init(scope: .nothing))
+        let texts = try responseSettings(
             "rewrite_back: {locations: {\"http://a/\": /b/}, cookie_paths: {/: /b}, cookie_domains: {a: \"\"}}"
         )
         let expected = ResponseSettings.ReverseRewrite(
@@ -75,9 +75,9 @@ struct ResponseSettingsTests {
         let yaml = Sample.routes("- {pool: api, error_pages: {5xx: /b.html}, compression: false}")
             .replacing("    routes:", with: "    error_pages: {503: /a.html}\n    rewrite_back: true\n    routes:")
         let listener = try #require(try load(yaml).listeners.first)
-        let answers = try #require(listener.routes.first).answers.over(listener.answers)
-        #expect(answers.pages.map(\.path) == ["/b.html", "/a.html"])
-        #expect(answers.compression?.isOn == false && answers.rewriteBack?.scope == .all)
+        let settings = try #require(listener.routes.first).responseSettings.inheriting(listener.responseSettings)
+        #expect(settings.errorPages.map(\.path) == ["/b.html", "/a.html"])
+        #expect(settings.compression?.isEnabled == false && settings.rewriteBack?.scope == .all)
     }
 
     @Test(
@@ -105,13 +105,13 @@ struct ResponseSettingsTests {
             ),
         ]
     )
-    func faults(line: String, message: String) {
+    func reportsErrors(line: String, message: String) {
         let found = failures(of: Sample.listener(line))
         #expect(found.count == 1 && found.first?.hasSuffix("listeners.web.\(message)") == true, "\(found)")
     }
 
     @Test("local responses support at most error pages", arguments: ResponseSettings.keys)
-    func ownAnswers(key: String) {
+    func localResponses(key: String) {
         let value =
             [
                 "error_pages": "{404: /a.html}", "intercept_errors": "404", "response_rules": "[{status: 404}]",

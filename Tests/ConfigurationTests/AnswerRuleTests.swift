@@ -14,12 +14,12 @@ struct ResponseRuleParsingTests {
         let read = try load(Sample.routes(route)).listeners[0].routes[0]
         var expected = ResponseSettings.ResponseRule()
         expected.statuses = [404...404, 500...599]
-        expected.fields = [Route.NamedValue(name: "content-type", value: .prefix("text/"))]
+        expected.headerConditions = [Route.NamedValue(name: "content-type", value: .prefix("text/"))]
         expected.headers = Route.HeaderChanges(set: [Route.HeaderLine(name: "x-a", value: "b")], remove: ["server"])
         expected.replacements = [ResponseSettings.ResponseRule.Replacement(name: "location", regex: "a(.*)", text: "b${1}")]
         expected.expiry = .after(.seconds(86_400))
         expected.status = 503
-        #expect(read.answers.rules == [expected])
+        #expect(read.responseSettings.rules == [expected])
         let query = Route.QueryChange.parameters(set: [Route.Parameter(name: "a", value: "b")], removed: ["c"])
         #expect(read.rewrite.query == query)
     }
@@ -37,7 +37,7 @@ struct ResponseRuleParsingTests {
             ("response_rules: {replace: {location: a}}", "must be a mapping"),
         ]
     )
-    func faults(keys: String, expected: String) {
+    func reportsErrors(keys: String, expected: String) {
         let errors = failures(of: Sample.routes("- {\(keys), pool: api}"))
         #expect(errors.count == 1 && errors[0].contains(expected), "\(errors)")
     }

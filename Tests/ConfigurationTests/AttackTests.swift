@@ -13,34 +13,34 @@ import Testing
     @Test(arguments: [
         "[", "{", "- ", "? ", "{a: ", "a: [", "\"", "'", "&a ", "*a ", "!", "!a ", "|\n", "%", "[]", ",", "\n",
     ])
-    func aMebibyteOfOneTokenIsRefused(_ token: String) {
+    func aMebibyteOfOneTokenIsRejected(_ token: String) {
         #expect(!failures(of: Self.repeating(token)).isEmpty)
     }
 
-    @Test func deepIndentationIsRefused() {
+    @Test func deepIndentationIsRejected() {
         let yaml = (0..<1_200).map { String(repeating: " ", count: $0) + "a:\n" }.joined()
         #expect(!failures(of: yaml).isEmpty)
     }
 
-    @Test func nestingBeyondTheSchemaIsToldOnce() {
+    @Test func nestingBeyondTheSchemaIsReportedOnce() {
         let yaml = Sample.root("node: " + String(repeating: "[", count: 900) + String(repeating: "]", count: 900))
         #expect(failures(of: yaml).filter { $0.contains("nested too deeply") }.count == 1)
     }
 
-    @Test func whatIsNestedTooDeeplyIsPassedOverAndTheRestTold() {
+    @Test func deepNestingIsSkippedAndLaterErrorsAreReported() {
         let deep = String(repeating: "[", count: 100) + "x" + String(repeating: ",x", count: 50_000)
         let errors = failures(of: Sample.root("node: " + deep + String(repeating: "]", count: 100), "pols: 1"))
         #expect(errors.count { $0.contains("nested too deeply; the limit is 32 levels") } == 1)
         #expect(errors.contains { $0.hasPrefix("apus.yaml:9:1: error: pols: unknown key") })
     }
 
-    @Test func anchorsByTheThousandAreNoTrouble() throws {
+    @Test func thousandsOfAnchorsAreAccepted() throws {
         let yaml = Sample.root("x-a: [" + String(repeating: "&a x,", count: 100_000) + "]")
         #expect(try load(yaml) == load(Sample.minimal))
     }
 
     @Test(arguments: ["", "? "])
-    func aBillionLaughsAreRefused(_ key: String) {
+    func aBillionLaughsAreRejected(_ key: String) {
         var yaml = "a0: &a0 [x, x]\n"
         for level in 1...40 {
             let references = Array(repeating: "*a\(level - 1)", count: 9).joined(separator: ", ")
@@ -52,14 +52,14 @@ import Testing
         #expect(errors.count < 100)
     }
 
-    @Test func aHugeScalarIsRefusedInAShortLine() {
+    @Test func aHugeScalarIsRejectedInAShortLine() {
         let yaml = Sample.root("node: {name: " + String(repeating: "a", count: 900_000) + "}")
         let errors = failures(of: yaml)
         #expect(errors.count == 1)
         #expect(errors.allSatisfy { $0.utf8.count < 300 })
     }
 
-    @Test func aHugeKeyIsRefusedInAShortLine() {
+    @Test func aHugeKeyIsRejectedInAShortLine() {
         let errors = failures(of: Sample.root("\"" + String(repeating: "k", count: 900_000) + "\": 1"))
         #expect(!errors.isEmpty)
         #expect(errors.allSatisfy { $0.utf8.count < 300 })
@@ -71,7 +71,7 @@ import Testing
         #expect(errors.allSatisfy { $0.unicodeScalars.allSatisfy { $0.value >= 0x20 && $0.value != 0x202E } })
     }
 
-    @Test func twentyThousandUnknownKeysAreAllTold() {
+    @Test func twentyThousandUnknownKeysAreAllReported() {
         let yaml = Sample.root((0..<20_000).map { "k\($0): 1" }.joined(separator: "\n"))
         #expect(failures(of: yaml).count == 20_000)
     }

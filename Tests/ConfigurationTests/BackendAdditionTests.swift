@@ -16,9 +16,9 @@ struct BackendAdditionTests {
         ]
     )
     func canonical(text: String, written: String) throws {
-        let endpoint = try Endpoint.ofBackend(text)
+        let endpoint = try Endpoint.parseBackend(text)
         #expect(endpoint.text == written)
-        #expect(try Endpoint.ofBackend(written) == endpoint)
+        #expect(try Endpoint.parseBackend(written) == endpoint)
     }
 
     @Test(
@@ -31,19 +31,19 @@ struct BackendAdditionTests {
         ]
     )
     func bad(text: String, remedy: String) {
-        #expect(throws: AddressParseError(remedy: remedy)) { try Endpoint.ofBackend(text) }
+        #expect(throws: AddressParseError(remedy: remedy)) { try Endpoint.parseBackend(text) }
     }
 
     /// 253 bytes, the maximum length of a domain name.
     private static let longName = String(repeating: String(repeating: "a", count: 62) + ".", count: 4) + "a"
 
     @Test("a backend matches any spelling of its address, and its resolved addresses")
-    func places() {
+    func addressMatching() {
         var entry = Pool.Backend(name: "b0", address: .ip("FD00::7", port: 80), weight: 1, maxConnections: nil)
-        #expect(entry.isAt(.ip("fd00::7", port: 80)))
-        #expect(!entry.isAt(.ip("fd00::7", port: 81)) && !entry.isAt(.host("b0", port: 80)))
+        #expect(entry.hasAddress(.ip("fd00::7", port: 80)))
+        #expect(!entry.hasAddress(.ip("fd00::7", port: 81)) && !entry.hasAddress(.host("b0", port: 80)))
         entry.address = .host("App", port: 80)
         entry.resolved = [.ip("10.0.0.7", port: 80)]
-        #expect(entry.isAt(.host("app", port: 80)) && entry.isAt(.ip("10.0.0.7", port: 80)))
+        #expect(entry.hasAddress(.host("app", port: 80)) && entry.hasAddress(.ip("10.0.0.7", port: 80)))
     }
 }

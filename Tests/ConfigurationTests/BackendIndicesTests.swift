@@ -16,7 +16,7 @@ struct BackendIndicesTests {
             ([1, 2, 3, 4, 5, 6, 7, 8], [7, 1, 2, 3, 8]),
         ] as [([Int], [Int])]
     )
-    func places(before: [Int], after: [Int]) {
+    func findsIndices(before: [Int], after: [Int]) {
         #expect(list(after).indices(in: list(before)) == after.map { before.firstIndex(of: $0) })
     }
 
@@ -26,8 +26,8 @@ struct BackendIndicesTests {
         for _ in 0..<500 {
             let before = Array((0..<20).shuffled(using: &generator).prefix(.random(in: 0...20, using: &generator)))
             let after = Array((0..<20).shuffled(using: &generator).prefix(.random(in: 0...20, using: &generator)))
-            let places = list(after).indices(in: list(before))
-            #expect(places == after.map { before.firstIndex(of: $0) }, "\(before) \(after)")
+            let findsIndices = list(after).indices(in: list(before))
+            #expect(findsIndices == after.map { before.firstIndex(of: $0) }, "\(before) \(after)")
         }
     }
 }

@@ -28,8 +28,8 @@ struct BackendSourceTests {
     @Test(
         "an external list may be the only entry",
         arguments: [
-            ("{srv: _http._tcp.app.example}", Pool.BackendSource.Kind.services("_http._tcp.app.example")),
-            ("{srv: app.service.consul.}", .services("app.service.consul.")),
+            ("{srv: _http._tcp.app.example}", Pool.BackendSource.Kind.srvRecords("_http._tcp.app.example")),
+            ("{srv: app.service.consul.}", .srvRecords("app.service.consul.")),
             ("{file: /etc/apus/web.backends.yaml}", .file("/etc/apus/web.backends.yaml")),
             ("{url: \"https://a.example/web\"}", .url(Pool.RemoteList(url: "https://a.example/web"))),
         ]
@@ -46,7 +46,7 @@ struct BackendSourceTests {
             "[a:1, {srv: x, weight: 5, max_connections: 7, zone: z, backup: 3, addresses: one}, b:1, {file: /x, weight: 0}]"
         )
         #expect(pool.backends.map(\.name) == ["a:1", "b:1"])
-        #expect(pool.sources.map(\.kind) == [.services("x"), .file("/x")])
+        #expect(pool.sources.map(\.kind) == [.srvRecords("x"), .file("/x")])
         var template = Pool.Backend.template
         (template.weight, template.maxConnections, template.zone) = (5, 7, "z")
         (template.backup, template.addresses) = (3, .one)
@@ -68,7 +68,7 @@ struct BackendSourceTests {
     }
 
     @Test("a proxy loop is detected after a list entry")
-    func circle() throws {
+    func proxyLoop() throws {
         var warnings: [String] = []
         let yaml = Sample.backends("backends: [{srv: x}, a:1, 127.0.0.1:8080]")
         _ = try Configuration.load(

@@ -20,29 +20,29 @@ import Testing
 
     @Test func autoMeansTheHostsThatRoutesNameExactly() throws {
         let configuration = try load(yaml("auto"))
-        #expect(configuration.listeners[0].tls?.automatic == ["www.a.example", "a.example"])
+        #expect(configuration.listeners[0].tls?.acmeNames == ["www.a.example", "a.example"])
         #expect(configuration.listeners[0].tls?.certificates == [])
         #expect(configuration.certificates == ACMESettings(email: "ops@a.example"))
-        #expect(configuration.certificates?.authority.url == "https://acme-v02.api.letsencrypt.org/directory")
+        #expect(configuration.certificates?.acmeServer.url == "https://acme-v02.api.letsencrypt.org/directory")
     }
 
     @Test func namesMayBeListedBesideFiles() throws {
         let tls = try load(yaml("{auto: [B.example, b.example, c.example], certificates: [/a.pem]}")).listeners[0].tls
-        #expect(tls?.automatic == ["b.example", "c.example"])
+        #expect(tls?.acmeNames == ["b.example", "c.example"])
         #expect(tls?.certificates.count == 1)
-        #expect(try load(yaml("{auto: true}")).listeners[0].tls?.automatic.count == 2)
+        #expect(try load(yaml("{auto: true}")).listeners[0].tls?.acmeNames.count == 2)
     }
 
     @Test func oneCertificateMayHaveSeveralNames() throws {
         let tls = try load(yaml("{auto: [[c.example, B.example, b.example], d.example, [d.example]]}")).listeners[0].tls
-        #expect(tls?.automatic == ["b.example c.example", "d.example"])
+        #expect(tls?.acmeNames == ["b.example c.example", "d.example"])
         let long = (1...9).map { "\(String(repeating: "abcdefghi.", count: 20))n\($0).example" }.joined(separator: ", ")
         #expect(failures(of: yaml("{auto: [[\(long)]]}")).joined().contains("split them up"))
     }
 
     @Test func addressesMayHaveCertificates() throws {
         let tls = try load(yaml("{auto: [203.0.113.7, ['2001:DB8:0::7', a.example]]}")).listeners[0].tls
-        #expect(tls?.automatic == ["203.0.113.7", "2001:db8::7 a.example"])
+        #expect(tls?.acmeNames == ["203.0.113.7", "2001:db8::7 a.example"])
     }
 
     @Test func everyKeyLoads() throws {
@@ -51,17 +51,17 @@ import Testing
              dns: {exec: {present: /a, cleanup: /b}, wait: 5s}, profile: shortlived, chain: ISRG Root X1}
             """
         let read = try #require(try load(yaml("{auto: ['*.a.example']}", section)).certificates)
-        #expect(read.authority == .init(url: "https://ca.example/dir", authorities: "/ca.pem"))
+        #expect(read.acmeServer == .init(url: "https://ca.example/dir", caFile: "/ca.pem"))
         #expect(read.account == .init(keyID: "k", keyFile: "/key"))
-        #expect(read.dns == .init(means: .programs(present: "/a", cleanup: "/b"), wait: .seconds(5)))
+        #expect(read.dns == .init(provider: .programs(present: "/a", cleanup: "/b"), propagationDelay: .seconds(5)))
         #expect(read.email == nil && read.profile == "shortlived" && read.chain == "ISRG Root X1")
         #expect(
             try load(yaml("auto", "{dns: {exec: /hook}}")).certificates?.dns
-                == .init(means: .programs(present: "/hook", cleanup: "/hook"))
+                == .init(provider: .programs(present: "/hook", cleanup: "/hook"))
         )
         let server = "{dns: {server: 10.0.0.53, key_name: apus, key_file: /key}}"
         #expect(
-            try load(yaml("auto", server)).certificates?.dns?.means
+            try load(yaml("auto", server)).certificates?.dns?.provider
                 == .server(.init(address: .ip("10.0.0.53", port: 53), keyName: "apus", keyFile: "/key"))
         )
     }
@@ -81,7 +81,7 @@ import Testing
         ("auto", "{challenge: http-01, dns: {exec: /hook}}", "exclude each other"),
         ("auto", "{dns: {}}", "the program that sets and removes TXT records"),
     ])
-    func whatIsWrongIsTold(tls: String, section: String, text: String) {
+    func reportsErrors(tls: String, section: String, text: String) {
         #expect(failures(of: yaml(tls, section)).joined().contains(text))
     }
 
@@ -92,7 +92,7 @@ import Testing
             ("127.0.0.1:8080", "127.0.0.1:443", [.tls, .http]), (nil, "127.0.0.1:8443", [.tls]),
         ] as [(String?, String, [ACMESettings.Challenge])]
     )
-    func portsDecideHowNamesAreProved(plain: String?, secure: String, ways: [ACMESettings.Challenge]) throws {
+    func portsDetermineChallengeTypes(plain: String?, secure: String, challenges: [ACMESettings.Challenge]) throws {
         func chosen(_ section: String) throws -> [ACMESettings.Challenge]? {
             try load(
                 """
@@ -104,11 +104,11 @@ import Testing
                 """
             ).certificates?.challenges
         }
-        #expect(try chosen("{}") == ways)
+        #expect(try chosen("{}") == challenges)
         #expect(try chosen("{challenge: tls-alpn-01}") == [.tls])
     }
 
-    @Test func whoOrdersNeedsTheSection() {
+    @Test func autoRequiresTheCertificatesSection() {
         let text = """
             listeners: {web: {address: "127.0.0.1:443", tls: {auto: [a.example]}, pool: main}}
             pools: {main: {backends: ["127.0.0.1:8000"]}}

@@ -33,7 +33,7 @@ import Testing
         ("127.0.0.1:80", "localhost:80"), ("10.0.0.5:80", "10.0.0.5:80"), ("[2001:db8::1]:80", "[2001:db8:0::1]:80"),
         ("unix:/run/web", "unix:/run/web"),
     ])
-    func aListenerBehindItselfIsWarnedOf(address: String, backend: String) throws {
+    func aListenerAsItsOwnBackendWarns(address: String, backend: String) throws {
         let expected = """
             apus.yaml:8:31: warning: pools.api.backends[1]: is listeners.web itself, so requests would loop \
             forever; give the address of a server behind this node
@@ -48,11 +48,11 @@ import Testing
         ("0.0.0.0:80", "127.0.0.1:81"), ("0.0.0.0:80", "10.0.0.5:80"), ("10.0.0.5:80", "127.0.0.1:80"),
         ("127.0.0.1:0", "127.0.0.1:1"), ("unix:/run/web", "unix:/run/app"), ("0.0.0.0:80", "app:80"),
     ])
-    func otherServersAreNot(address: String, backend: String) throws {
+    func otherBackendsDoNotWarn(address: String, backend: String) throws {
         #expect(try warnings(address: address, backend: backend) == [])
     }
 
-    @Test func aRouteThatChangesTheRequestMayLeadToAnother() throws {
+    @Test func aRouteThatChangesTheRequestDoesNotWarn() throws {
         for route in ["rewrite: {host: b}, pool: api", "request_headers: {set: {x-inner: \"1\"}}, pool: api"] {
             #expect(try warnings(address: "0.0.0.0:80", backend: "127.0.0.1:80", route: route) == [])
         }

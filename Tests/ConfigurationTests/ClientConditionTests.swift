@@ -8,7 +8,7 @@ import Testing
     @Test(arguments: [
         ("10.0.0.0/8", false), ("[10.0.0.0/8]", false), ("{not: 10.0.0.0/8}", true), ("{not: [10.0.0.0/8]}", true),
     ])
-    func routesOfAllListenersHaveIt(text: String, isNegated: Bool) throws {
+    func allProtocolsSupportClientMatch(text: String, isNegated: Bool) throws {
         let expected = Route.Client(ranges: [self.office], isNegated: isNegated)
         let web = try load(Sample.routes("- {match: {client: \(text)}, pool: api}")).listeners[0]
         #expect(web.routes.map(\.match.client) == [expected])
@@ -21,17 +21,17 @@ import Testing
         #expect(try listener("udp").routes.map(\.match.client) == [expected, nil])
     }
 
-    @Test func whatIsWrongIsTold() {
+    @Test func reportsErrors() {
         let route = "listeners.web.routes[0].match.client"
-        let faults = [
+        let errorCases = [
             "x":
                 "8:26: error: \(route): must be a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix, got x",
             "{not: []}": "8:32: error: \(route).not: must be a list of networks such as 10.0.0.0/8, got an empty list",
             "{nor: 10.0.0.1}": "8:27: error: \(route).nor: unknown key; did you mean \"not\"?",
         ]
-        for (text, fault) in faults {
+        for (text, errorCase) in errorCases {
             #expect(
-                failures(of: Sample.routes("- {match: {client: \(text)}, pool: api}")).contains("apus.yaml:\(fault)")
+                failures(of: Sample.routes("- {match: {client: \(text)}, pool: api}")).contains("apus.yaml:\(errorCase)")
             )
         }
     }

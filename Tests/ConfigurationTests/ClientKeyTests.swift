@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct ClientKeyTests {
-    @Test func networksAreReadWithTheirBits() throws {
+    @Test func networksAreParsedWithPrefixLengths() throws {
         let yaml = Sample.listener(
             #"accept_proxy: [10.0.0.0/8, 192.0.2.1, "2001:db8::/32", "::1", unix, 0.0.0.0/0]"#,
             "trusted_proxies: 10.1.0.0/16"
@@ -21,18 +21,18 @@ import Testing
     }
 
     @Test(arguments: ["apus", "lb-1.example", "edge.example:80", "\"[::1]:80\""])
-    func aNodeIsNamedInViaWhereItHasANameForIt(name: String) throws {
+    func viaNameIsOptional(name: String) throws {
         #expect(try load(Sample.listener("via: \(name)")).listeners[0].via == name.filter { $0 != "\"" })
         #expect(try load(Sample.minimal).listeners[0].via == nil)
     }
 
-    @Test func nobodyIsBelievedUnlessTold() throws {
+    @Test func noProxyIsTrustedByDefault() throws {
         let configuration = try load(Sample.minimal)
         #expect(configuration.listeners[0].acceptProxy.isEmpty && configuration.listeners[0].trustedProxies.isEmpty)
         #expect(configuration.pools[0].sendProxy == nil && configuration.pools[0].sticky == nil)
     }
 
-    @Test func anOwnCookieHasItsDefaults() throws {
+    @Test func stickyCookieHasDefaults() throws {
         let sticky = try load(Sample.pool("sticky: {cookie: {}}")).pools[0].sticky
         let cookie = StickySettings.Cookie(name: "apus-api", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
         #expect(sticky == StickySettings(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(300)))

@@ -31,10 +31,10 @@ import Testing
         #expect(listener.clientLimit == ClientLimit(connections: 5, except: [Self.office]))
     }
 
-    @Test("invalid settings are reported", arguments: faults)
-    func fault(_ fault: ErrorCase) { #expect(failures(of: fault.yaml) == [fault.error]) }
+    @Test("invalid settings are reported", arguments: errorCases)
+    func reportsError(_ errorCase: ErrorCase) { #expect(failures(of: errorCase.yaml) == [errorCase.error]) }
 
-    static let faults = [
+    static let errorCases = [
         ErrorCase(
             Sample.listener("client_limit: {key: client_ip}"),
             "8:19",

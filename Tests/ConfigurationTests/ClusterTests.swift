@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct ClusterTests {
-    @Test func whatIsLeftOutHasItsDefault() throws {
+    @Test func omittedKeysHaveDefaults() throws {
         let cluster = try #require(try load(Sample.root("cluster: {key_file: /etc/apus/cluster.key}")).cluster)
         #expect(cluster.name == "apus")
         #expect(cluster.address == .ip("0.0.0.0", port: 7946))
@@ -14,13 +14,13 @@ import Testing
         #expect(cluster.joinTimeout == .seconds(10))
     }
 
-    @Test func runningWithoutAKeyIsSaidExplicitly() throws {
+    @Test func insecureModeMustBeExplicit() throws {
         #expect(try load(Sample.root("cluster: {insecure: true}")).cluster?.security == .insecure)
         let sealed = try load(Sample.root("cluster: {insecure: false, key_file: /k}")).cluster
         #expect(sealed?.security == .keyFile("/k"))
     }
 
-    @Test func oneMemberToJoinNeedsNoList() throws {
+    @Test func aSingleSeedNeedsNoList() throws {
         let cluster = try load(Sample.root(#"cluster: {insecure: true, join: "[fe80::1%eth0]:7946"}"#)).cluster
         #expect(cluster?.join == [.ip("fe80::1%eth0", port: 7946)])
     }
@@ -29,10 +29,10 @@ import Testing
         let cluster = try load(Sample.root("cluster: {insecure: true, address: 127.0.0.1:0}")).cluster
         #expect(cluster?.address == .ip("127.0.0.1", port: 0))
         #expect(cluster?.forInstance(3).address == .ip("127.0.0.1", port: 0))
-        #expect(cluster?.instanceMax == .max)
+        #expect(cluster?.maxInstance == .max)
     }
 
-    @Test func instancesOfAHostHavePortsInARow() {
+    @Test func instancesGetConsecutivePorts() {
         let cluster = Example.cluster
         #expect(cluster.forInstance(nil) == cluster)
         #expect(cluster.forInstance(1) == cluster)
@@ -42,17 +42,17 @@ import Testing
         #expect(third.join == cluster.join)
     }
 
-    @Test func instancesEndWithThePorts() {
+    @Test func portRangeLimitsInstances() {
         var cluster = Example.cluster
-        #expect(cluster.instanceMax == 65_535 - 7_946 + 1)
+        #expect(cluster.maxInstance == 65_535 - 7_946 + 1)
         cluster.advertise = .ip("10.0.0.5", port: 65_534)
-        #expect(cluster.instanceMax == 2)
+        #expect(cluster.maxInstance == 2)
         #expect(cluster.forInstance(2).advertise == .ip("10.0.0.5", port: 65_535))
         // An out-of-range instance clamps the port.
         #expect(cluster.forInstance(100).advertise == .ip("10.0.0.5", port: 65_535))
     }
 
-    @Test func severalErrorsOfASectionAreAllTold() {
+    @Test func severalErrorsOfASectionAreAllReported() {
         let yaml = Sample.root("cluster: {name: -, address: x, advertise: y, join: [z], gossip_interval: 1m}")
         #expect(
             failures(of: yaml).map { $0.split(separator: " ")[2] } == [

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct DatagramTests {
-    @Test func aListenerOfDatagramsLoads() throws {
+    @Test func aUDPListenerLoads() throws {
         let yaml = Sample.listener(
             "protocol: udp",
             "sessions: {limit: 100, responses: 1}",
@@ -15,14 +15,14 @@ import Testing
         #expect(listener.routes == [Route(match: Route.Match(), pool: 0)])
     }
 
-    @Test func whatIsLeftOutHasItsDefault() throws {
+    @Test func omittedKeysHaveDefaults() throws {
         let listener = try load(Sample.listener("protocol: udp")).listeners[0]
         #expect(listener.sessions == .init(limit: 16_384, responses: nil))
         #expect(listener.timeouts.idle == .seconds(60))
         #expect(try load(Sample.listener("protocol: http")).listeners[0].sessions == nil)
     }
 
-    @Test func aSharedSocketIsForDatagramsThatStandForThemselves() throws {
+    @Test func aSharedSocketRequiresIndependentDatagrams() throws {
         let yaml = Sample.listener("protocol: udp", "socket: dns", "sessions: {responses: 0}")
         #expect(try load(yaml).listeners[0].socket == "dns")
     }
@@ -42,7 +42,7 @@ import Testing
         )
     }
 
-    @Test func gossipTakesThePortForBoth() {
+    @Test func gossipUsesBothTCPAndUDP() {
         let yaml =
             Sample.pools + "listeners:\n  dns: {address: 0.0.0.0:7946, protocol: udp, pool: api}\n"
             + "cluster: {address: 0.0.0.0:7946, insecure: true}\n"

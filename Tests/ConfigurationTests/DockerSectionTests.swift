@@ -48,7 +48,7 @@ import Testing
         #expect(found.first?.hasSuffix(": error: \(error)") == true)
     }
 
-    @Test func onlyListenersForHTTPAreOpen() {
+    @Test func onlyHTTPListenersAcceptContainerRoutes() {
         let yaml = """
             listeners: {dns: {address: "0.0.0.0:53", protocol: udp, pool: a}}
             pools: {a: {backends: [10.0.0.1:53]}}
@@ -57,7 +57,7 @@ import Testing
         #expect(failures(of: yaml).count == 1)
     }
 
-    @Test func anOpenListenerNeedsNoRouteAndNoPool() throws {
+    @Test func aDockerListenerNeedsNoRouteOrPool() throws {
         let yaml = "listeners: {web: {address: '0.0.0.0:80'}}\n"
         #expect(!failures(of: yaml).isEmpty)
         let configuration = try load(yaml + "docker: {listener: web}\n")

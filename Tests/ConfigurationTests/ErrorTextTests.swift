@@ -18,52 +18,52 @@ struct ErrorCase: CustomTestStringConvertible {
 
 @Suite struct ErrorMessageTests {
     @Test(arguments: structure + root + values)
-    func aWrongFileIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongFileIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: cluster + members)
-    func aWrongClusterIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongClusterIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: listeners + addresses)
-    func aWrongListenerIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongListenerIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: datagrams)
-    func aWrongWordAboutDatagramsIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func invalidUDPSettingsAreReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: clients + sessions)
-    func aWrongWordAboutClientsIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func invalidClientSettingsAreReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: routes + hosts)
-    func aWrongRouteIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongRouteIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: targets + actions + bodies)
-    func aWrongActionIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongActionIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: pools + backends + sources + health)
-    func aWrongPoolIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongPoolIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: streams)
-    func aWrongStreamIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func aWrongStreamIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
     @Test(arguments: listenerTLS + poolTLS)
-    func wrongTLSIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func wrongTLSIsReported(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 }

@@ -1,48 +1,48 @@
 extension ErrorMessageTests {
-    private static func fault(_ line: String, _ column: Int, _ error: String) -> ErrorCase {
+    private static func errorCase(_ line: String, _ column: Int, _ error: String) -> ErrorCase {
         ErrorCase(Sample.routes(line), "8:\(column)", "listeners.web.routes[0]\(error)")
     }
 
     static let targets: [ErrorCase] = [
-        fault("- {pool: api, redirect: {scheme: https}}", 9, ": pool and redirect exclude each other; keep one"),
-        fault(
+        errorCase("- {pool: api, redirect: {scheme: https}}", 9, ": pool and redirect exclude each other; keep one"),
+        errorCase(
             "- {pools: [{pool: apj, weight: 1}]}",
             25,
             #".pools[0].pool: no pool is named "apj"; did you mean "api"?"#
         ),
-        fault(
+        errorCase(
             "- {pools: [{pool: api, weight: 0}]}",
             17,
             ".pools: all weights are 0, so that no pool would serve; give one a weight of 1 or more"
         ),
-        fault("- {pools: [{pool: api, weight: -1}]}", 38, ".pools[0].weight: must be 0 to 1000000, got -1"),
-        fault("- {pools: [{status: 200}]}", 27, ".pools[0].status: must be 400 to 599, got 200"),
-        fault(
+        errorCase("- {pools: [{pool: api, weight: -1}]}", 38, ".pools[0].weight: must be 0 to 1000000, got -1"),
+        errorCase("- {pools: [{status: 200}]}", 27, ".pools[0].status: must be 400 to 599, got 200"),
+        errorCase(
             "- {pools: [{pool: api, status: 500}]}",
             25,
             ".pools[0].pool: pool and status exclude each other; keep one"
         ),
-        fault("- {pools: [{pool: api}, {pool: api}]}", 38, ".pools[1].pool: api is listed twice; add the weights"),
-        fault("- {pool: api, split_key: path}", 32, ".split_key: has no effect without pools; remove it"),
-        fault(
+        errorCase("- {pools: [{pool: api}, {pool: api}]}", 38, ".pools[1].pool: api is listed twice; add the weights"),
+        errorCase("- {pool: api, split_key: path}", 32, ".split_key: has no effect without pools; remove it"),
+        errorCase(
             "- redirect: {}",
             19,
             ".redirect: redirects to the same URL; give it a scheme, host, port, path, path_prefix or query"
         ),
-        fault("- redirect: {scheme: ftp}", 28, ".redirect.scheme: must be http or https, got ftp"),
-        fault(
+        errorCase("- redirect: {scheme: ftp}", 28, ".redirect.scheme: must be http or https, got ftp"),
+        errorCase(
             "- redirect: {scheme: https, status: 300}",
             43,
             ".redirect.status: must be 301, 302, 303, 307 or 308, got 300"
         ),
-        fault(
+        errorCase(
             #"- redirect: {host: "a.example:80"}"#,
             26,
             """
             .redirect.host: must be a host such as www.example.com, got "a.example:80"; write the port under port
             """
         ),
-        fault(
+        errorCase(
             "- redirect: {path_prefix: /a}",
             33,
             """
@@ -50,7 +50,7 @@ extension ErrorMessageTests {
             path
             """
         ),
-        fault(
+        errorCase(
             #"- redirect: {path: "/a\r\nX: y"}"#,
             26,
             """
@@ -58,13 +58,13 @@ extension ErrorMessageTests {
             non-ASCII characters
             """
         ),
-        fault("- respond: {status: 101}", 27, ".respond.status: must be 200 to 599, got 101"),
-        fault(
+        errorCase("- respond: {status: 101}", 27, ".respond.status: must be 200 to 599, got 101"),
+        errorCase(
             "- respond: {status: 204, body: x}",
             38,
             ".respond.body: a 204 response has no body; remove it, or use another status"
         ),
-        fault(
+        errorCase(
             "- respond: {headers: {content-length: 5}}",
             29,
             """
@@ -72,7 +72,7 @@ extension ErrorMessageTests {
             by Apus; leave it out
             """
         ),
-        fault(
+        errorCase(
             "- {respond: {}, rewrite: {path: /a}}",
             32,
             ".rewrite: has no effect with respond, which uses no backend; remove it"
@@ -80,7 +80,7 @@ extension ErrorMessageTests {
     ]
 
     static let actions: [ErrorCase] = [
-        fault(
+        errorCase(
             #"- {pool: api, request_headers: {set: {x-a: "a\r\nb"}}}"#,
             50,
             """
@@ -88,17 +88,17 @@ extension ErrorMessageTests {
             characters; encode the rest
             """
         ),
-        fault(
+        errorCase(
             #"- {pool: api, request_headers: {set: {"x a": b}}}"#,
             45,
             #".request_headers.set.x a: "x a" is not a valid header name; use letters, digits and -"#
         ),
-        fault(
+        errorCase(
             "- {pool: api, request_headers: {set: {Host: b}}}",
             45,
             ".request_headers.set.Host: host cannot be changed here; use rewrite: {host: ...}"
         ),
-        fault(
+        errorCase(
             "- {pool: api, response_headers: {remove: [Transfer-Encoding]}}",
             49,
             """
@@ -106,7 +106,7 @@ extension ErrorMessageTests {
             by Apus; leave it out
             """
         ),
-        fault(
+        errorCase(
             "- {pool: api, request_headers: {set: {a: b}, remove: [A]}}",
             61,
             """
@@ -114,30 +114,30 @@ extension ErrorMessageTests {
             here
             """
         ),
-        fault(
+        errorCase(
             #"- {pool: api, request_headers: {add: {a: " b"}}}"#,
             48,
             ".request_headers.add.a: spaces around a header value are stripped in transit; remove them"
         ),
-        fault(
+        errorCase(
             "- {pool: api, response_headers: {}}",
             39,
             ".response_headers: changes nothing; give it set, add or remove, or delete it"
         ),
-        fault(
+        errorCase(
             "- {pool: api, rewrite: {host: a:b}}",
             37,
             """
             .rewrite.host: must be a host such as app.internal or app.internal:8080, got "a:b"; a port is 1 to 65535
             """
         ),
-        fault(
+        errorCase(
             "- {pool: api, mirror: {pool: shadow}}",
             36,
             #".mirror.pool: no pool is named "shadow"; pools are api"#
         ),
-        fault("- {pool: api, mirror: {pool: api, percent: 0}}", 50, ".mirror.percent: must be 1 to 100, got 0"),
-        fault(
+        errorCase("- {pool: api, mirror: {pool: api, percent: 0}}", 50, ".mirror.percent: must be 1 to 100, got 0"),
+        errorCase(
             "- {pool: api, limits: {body_size: 5}}",
             41,
             """
@@ -145,29 +145,29 @@ extension ErrorMessageTests {
             as 5B
             """
         ),
-        fault(
+        errorCase(
             "- {pool: api, timeouts: {connect: 1s}}",
             32,
             ".timeouts.connect: unknown key; known keys are response, idle, body, tunnel"
         ),
-        fault("- {pool: api, upgrades: h2c}", 31, ".upgrades: h2c would let requests bypass the routes; remove it"),
-        fault("- {pool: api, upgrades: [a/1, A/1]}", 37, #".upgrades[1]: "A/1" is listed twice; keep one"#),
-        fault("- {pool: api, upgrades: [off]}", 32, ".upgrades[0]: must be a protocol such as websocket, got off"),
-        fault(
+        errorCase("- {pool: api, upgrades: h2c}", 31, ".upgrades: h2c would let requests bypass the routes; remove it"),
+        errorCase("- {pool: api, upgrades: [a/1, A/1]}", 37, #".upgrades[1]: "A/1" is listed twice; keep one"#),
+        errorCase("- {pool: api, upgrades: [off]}", 32, ".upgrades[0]: must be a protocol such as websocket, got off"),
+        errorCase(
             "- {pool: api, upgrades: []}",
             31,
             ".upgrades: must be a list of protocols such as websocket, got an empty list"
         ),
-        fault("- {pool: api, upgrades: a b}", 31, #".upgrades: must be a protocol such as websocket, got "a b""#),
+        errorCase("- {pool: api, upgrades: a b}", 31, #".upgrades: must be a protocol such as websocket, got "a b""#),
     ]
 
     static let bodies: [ErrorCase] = [
-        fault(
+        errorCase(
             "- {pool: api, match: {body: {json_pointer: a, equals: b}}}",
             50,
             ".match.body.json_pointer: must be a JSON pointer such as /user/plan, got a; a pointer begins with /"
         ),
-        fault(
+        errorCase(
             "- {pool: api, match: {body: {json_pointer: /a~b, equals: b}}}",
             50,
             """
@@ -175,22 +175,22 @@ extension ErrorMessageTests {
             / within a name
             """
         ),
-        fault(
+        errorCase(
             "- {pool: api, match: {body: {json_pointer: /a}}}",
             35,
             ".match.body: must have exactly one of equals, prefix, regex and present"
         ),
-        fault(
+        errorCase(
             "- {pool: api, match: {body: {equals: a}}}",
             44,
             ".match.body.equals: needs json_pointer or form_field; a body as a whole is compared by regex"
         ),
-        fault(
+        errorCase(
             "- {pool: api, match: {body: {regex: \"(\"}}}",
             43,
             ".match.body.regex: must be a regular expression (PCRE2): missing closing parenthesis"
         ),
-        fault(
+        errorCase(
             "- {pool: api, match: {body: {regex: a, limit: 2MiB}}}",
             53,
             ".match.body.limit: must be 1B to 1MiB, got 2MiB"

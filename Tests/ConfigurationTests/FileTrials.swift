@@ -26,22 +26,22 @@ import Testing
     /// The result of loading a file.
     private enum Outcome: Equatable {
         case loaded(Configuration)
-        case refused([ConfigurationError])
+        case rejected([ConfigurationError])
     }
 
     private static func load(_ bytes: [UInt8], _ host: FakeHost = FakeHost()) -> Outcome {
         do throws(ConfigurationErrors) {
             return .loaded(
-                try Configuration.load(bytes: bytes, file: "apus.yaml", surroundings: host, checkRegex: { _ in nil })
+                try Configuration.load(bytes: bytes, file: "apus.yaml", environment: host, checkRegex: { _ in nil })
             )
         } catch {
-            return .refused(error.errors)
+            return .rejected(error.errors)
         }
     }
 
-    @Test func aFileLoadsOrHasErrorsInsideIt() async throws {
+    @Test func aFileLoadsOrHasErrorsWithValidLocations() async throws {
         var loaded = 0
-        try await tryInputs(400) { maker in
+        try await checkProperty(400) { maker in
             let bytes = Self.file(&maker)
             let part = maker.mutated("pools: {web: {backends: [10.0.0.1:80]}}\n", pieces: Self.pieces)
             let texts = [
@@ -49,7 +49,7 @@ import Testing
                 "part.yaml": part,
             ]
             let host = FakeHost(files: ["part.yaml": part, "secret": "x\n"], variables: ["A": "a"])
-            guard case .refused(let errors) = Self.load(bytes, host) else {
+            guard case .rejected(let errors) = Self.load(bytes, host) else {
                 loaded += 1
                 return
             }
@@ -66,8 +66,8 @@ import Testing
         #expect(loaded > 0, "some changes do no harm")
     }
 
-    @Test func howAFileWasSavedMakesNoDifference() async throws {
-        try await tryInputs(150) { maker in
+    @Test func encodingAndLineEndingsDoNotMatter() async throws {
+        try await checkProperty(150) { maker in
             // Leading NULs or a BOM would change the detected encoding.
             guard let text = String(validating: Self.file(&maker), as: UTF8.self), !text.unicodeScalars.contains("\r"),
                 !text.unicodeScalars.contains("\0"), !text.unicodeScalars.contains("\u{FEFF}")

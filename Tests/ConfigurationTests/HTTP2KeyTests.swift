@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct HTTP2KeyTests {
-    @Test func clientsMaySpeakHTTP2UnlessTheListenerSaysNo() throws {
+    @Test func listenersEnableHTTP2ByDefault() throws {
         let usual = try load(Sample.minimal).listeners[0]
         #expect(usual.http2 && usual.limits.concurrentStreams == 128)
         let yaml = Sample.listener(
@@ -15,7 +15,7 @@ import Testing
         #expect(!listener.http2 && listener.tls?.offersHTTP2 == false && listener.limits.concurrentStreams == 10)
     }
 
-    @Test func checksMayBeCallsOfGRPC() throws {
+    @Test func grpcHealthChecksAreParsed() throws {
         func kind(_ check: String) throws -> HealthCheck.Kind? {
             try load(Sample.pool("protocol: h2", "health_check: \(check)")).pools[0].healthCheck?.kind
         }
@@ -23,12 +23,12 @@ import Testing
         #expect(try kind("{type: grpc, service: shop.Orders}") == .grpc(service: "shop.Orders"))
     }
 
-    @Test func backendsSpeakHTTP2WhereThePoolSaysSo() throws {
+    @Test func poolProtocolEnablesHTTP2() throws {
         let usual = try load(Sample.minimal).pools[0]
         #expect(!usual.isHTTP2 && usual.concurrentStreams == 100)
         let pool = try load(Sample.pool("protocol: h2", "concurrent_streams: 10", "tls: {}")).pools[0]
         #expect(pool.isHTTP2 && pool.tls?.wantsHTTP2 == true && pool.concurrentStreams == 10)
         let either = try load(Sample.pool("protocol: auto", "concurrent_streams: 10", "tls: {}")).pools[0]
-        #expect(!either.isHTTP2 && either.tls?.agreesOnProtocol == true && either.concurrentStreams == 10)
+        #expect(!either.isHTTP2 && either.tls?.negotiatesProtocol == true && either.concurrentStreams == 10)
     }
 }

@@ -5,7 +5,7 @@ import Testing
 @Suite struct HTTP3KeyTests {
     private static let tls = "tls: {certificates: [/etc/apus/a.pem]}"
 
-    @Test func clientsSpeakHTTP3WhereTheListenerSaysSo() throws {
+    @Test func http3IsOptIn() throws {
         #expect(try !load(Sample.listener(Self.tls)).listeners[0].http3)
         let listener = try load(Sample.listener(Self.tls, "http3: true")).listeners[0]
         #expect(listener.http3 && listener.tls?.offersHTTP3 == true)
@@ -24,12 +24,12 @@ import Testing
             "listeners.web.address"
         ),
     ])
-    func faults(listeners: String, text: String) {
+    func reportsErrors(listeners: String, text: String) {
         let found = failures(of: "listeners: {\(listeners)}\n" + Sample.pools)
         #expect(found.count == 1 && found[0].contains(text), "\(found)")
     }
 
-    @Test func aSocketOfSystemdNeedsItsUDPSide() {
+    @Test func aSystemdSocketNeedsAUDPPort() {
         func loads(datagrams: Set<String>?) -> Bool {
             var host = HostInfo(sockets: ["https": [.ip("::", port: 443)]])
             host.datagramSockets = datagrams

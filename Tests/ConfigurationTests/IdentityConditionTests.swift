@@ -29,7 +29,7 @@ import Testing
 
     private static let passwords = "basic_auth: {users_file: /u, user_header: X_User}"
 
-    @Test func aConditionThatNoRequestMeetsIsTold() throws {
+    @Test func aConditionThatNoRequestMeetsIsReported() throws {
         let found = try warnings("path: /a, headers: {X-User: root}", access: Self.passwords)
         #expect(
             found == [
@@ -51,7 +51,7 @@ import Testing
         ("headers: {authorization: {prefix: Bearer}}", "forward_auth: {pool: a, copy_headers: Authorization}"),
         ("headers: {x-forwarded-client-cert: {present: true}}", "forward_auth: {pool: a, copy_headers: X-User}"),
     ])
-    func whatMayMatchIsNotTold(match: String, access: String) throws {
+    func conditionsThatCanMatchDoNotWarn(match: String, access: String) throws {
         #expect(try warnings(match, access: access) == [])
     }
 }

@@ -33,7 +33,7 @@ struct FakeHost: ConfigurationEnvironment {
         try Configuration.load(
             yaml: files[path] ?? "",
             file: path,
-            surroundings: self,
+            environment: self,
             checkRegex: { _ in nil },
             warn: warn
         )
@@ -59,7 +59,7 @@ struct FakeHost: ConfigurationEnvironment {
         FakeHost(files: files.merging(["/etc/apus.yaml": Self.main]) { own, _ in own })
     }
 
-    @Test func filesFollowOneAnotherByTheirNames() throws {
+    @Test func filesAreIncludedInNameOrder() throws {
         let host = host([
             "/etc/conf.d/20.yaml": Self.pool("c"), "/etc/conf.d/10.yaml": Self.pool("b"),
             "/etc/conf.d/9.yaml": Self.pool("d"), "/etc/conf.d/notes.txt": "no configuration",
@@ -87,7 +87,7 @@ struct FakeHost: ConfigurationEnvironment {
         )
     }
 
-    @Test func whatIsInSeveralFilesIsTold() {
+    @Test func duplicatesAcrossFilesAreReported() {
         let host = host([
             "/etc/conf.d/1.yaml": Self.pool("b") + "node: {name: a}\n",
             "/etc/conf.d/2.yaml": Self.pool("b") + "node: {name: b}\n",
@@ -124,7 +124,7 @@ struct FakeHost: ConfigurationEnvironment {
         )
     }
 
-    @Test func whatCannotBeReadIsToldAloneAtItsInclude() {
+    @Test func anUnreadableIncludeIsTheOnlyError() {
         func failures(_ include: String, _ files: [String: String] = [:]) -> [String] {
             let main = "include: \(include)\nlisteners:\n  web: {address: 0.0.0.0:80, pool: b}\n"
             return FakeHost(files: files.merging(["apus.yaml": main]) { $1 }).failures(of: "apus.yaml")

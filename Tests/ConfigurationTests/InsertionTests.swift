@@ -18,7 +18,7 @@ import Testing
 
     private func failures(_ yaml: String) -> [String] { host(yaml).failures(of: "/etc/apus.yaml") }
 
-    @Test func aVariableStandsForItsValueWhereverAValueMayStand() throws {
+    @Test func variablesExpandInAnyValue() throws {
         let yaml =
             Sample.backends("backends: [\"10.0.0.1:${env:PORT}\"]", "keepalive: ${env:THREADS}")
             + "node: {threads: \"${env:THREADS}\", name: \"lb-${env:NUMBER|7}\"}\n"
@@ -29,7 +29,7 @@ import Testing
         #expect(configuration.node.name == "lb-7")
     }
 
-    @Test func aFilesTextStandsInWhatNobodyIsShown() throws {
+    @Test func fileContentsExpandInSecretValues() throws {
         let yaml = Sample.routes(
             "- match: {headers: {x-key: \"${file:token}\"}}",
             "  request_headers: {set: {authorization: \"Bearer ${file:/etc/token}\"}}",
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    @Test func whatCannotBeHadIsToldWithARemedy() {
+    @Test func missingVariablesAndFilesAreReported() {
         func failure(_ name: String) -> [String] { failures(Sample.root("node: {name: \"\(name)\"}")) }
         let place = "/etc/apus.yaml:8:14: error: node.name: "
         #expect(

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct KeyTemplateTests {
-    @Test func everyKeyMayBeAText() throws {
+    @Test func everyKeyMayBeATemplate() throws {
         let text = Pool.HashKey.template("${client_ip} ${header:x-tenant|none}")
         let written = #""${client_ip} ${header:x-tenant|none}""#
         let pool = try load(Sample.pool("algorithm: maglev", "hash_key: \(written)")).pools[0]
@@ -28,16 +28,16 @@ import Testing
                 + #"got "$binary_remote_addr"; write ${client_ip} for $binary_remote_addr"#
         ),
     ])
-    func whatNoKeyCanHaveIsTold(key: String, told: String) {
+    func invalidVariablesAreReported(key: String, expected: String) {
         let errors = failures(of: Sample.pool("algorithm: maglev", #"hash_key: "\#(key)""#))
-        #expect(errors.count == 1 && errors[0].hasSuffix("pools.api.hash_key: " + told), "\(errors)")
+        #expect(errors.count == 1 && errors[0].hasSuffix("pools.api.hash_key: " + expected), "\(errors)")
     }
 
     @Test(arguments: [
         ("${header:x-key}", 1), ("${cookie:id}${query:id}", 1), ("${header:x-key|none}", 0), ("${client_ip}", 0),
         ("${header:x-key} ${path}", 0),
     ])
-    func aKeyThatClientsCanLeaveOutIsToldOf(key: String, count: Int) throws {
+    func aKeyThatClientsCanOmitWarns(key: String, count: Int) throws {
         var warnings: [String] = []
         _ = try Configuration.load(
             yaml: Sample.listener(#"rate_limit: {requests: 20, key: "\#(key)"}"#),

@@ -17,7 +17,7 @@ import Testing
         #expect(configuration.listeners.map(\.name) == ["web", "plain"])
         #expect(configuration.listeners[0].address == .ip("::", port: 8080))
         #expect(configuration.listeners[0].routes == Example.routes)
-        #expect(configuration.listeners[0].limits == .init(headerSize: 65_536, headerFields: 50, bodySize: 1 << 30))
+        #expect(configuration.listeners[0].limits == .init(headerSize: 65_536, headerCount: 50, bodySize: 1 << 30))
         #expect(
             configuration.listeners[0].timeouts
                 == .init(head: .seconds(3), body: .milliseconds(250), idle: .seconds(120))
@@ -34,7 +34,7 @@ import Testing
         #expect(configuration.log == .init(level: .debug, access: .file("/var/log/apus/access.log")))
     }
 
-    @Test func whatIsLeftOutHasItsDefault() throws {
+    @Test func omittedKeysHaveDefaults() throws {
         let configuration = try load(Sample.minimal)
         #expect(
             configuration.node
@@ -46,7 +46,7 @@ import Testing
         #expect(configuration.drain == .init(notice: .seconds(5), deadline: .seconds(30)))
         #expect(configuration.log == .init(level: .info, access: .off))
         let listener = try #require(configuration.listeners.first)
-        #expect(listener.limits == .init(headerSize: 32_768, headerFields: 100, bodySize: nil))
+        #expect(listener.limits == .init(headerSize: 32_768, headerCount: 100, bodySize: nil))
         #expect(listener.timeouts == .init(head: .seconds(10), body: .seconds(30), idle: .seconds(60)))
         let pool = try #require(configuration.pools.first)
         #expect(pool.algorithm == .roundRobin)
@@ -98,17 +98,17 @@ import Testing
         #expect(try load(Sample.pool("panic_threshold: 0")).pools[0].panicThreshold == 0)
     }
 
-    @Test func aRampLastsHalfAMinuteUnlessTold() throws {
+    @Test func slowStartDefaultsTo30Seconds() throws {
         #expect(try load(Sample.pool("slow_start: {}")).pools[0].slowStart?.window == .seconds(30))
     }
 
-    @Test func aLongFirstEjectionRaisesTheDefaultOfTheLongest() throws {
+    @Test func aLongBaseEjectionRaisesTheDefaultMaximum() throws {
         let passive = try load(Sample.pool("passive_health: {base_ejection: 10m}")).pools[0].passiveHealth
         #expect(passive?.baseEjection == .seconds(600))
         #expect(passive?.maxEjection == .seconds(600))
     }
 
-    @Test func numbersAndWordsAreTextWhereTextIsMeant() throws {
+    @Test func scalarsAreNotImplicitlyTyped() throws {
         let yaml = Sample.routes("- match: {headers: {x-a: 1, x-b: true, x-c: 010, x-d: on}}", "  pool: api")
         let values = try load(yaml).listeners[0].routes[0].match.headers.map(\.value)
         #expect(values == [.exact("1"), .exact("true"), .exact("010"), .exact("on")])

@@ -5,7 +5,7 @@ import Testing
 @Suite("The log section") struct LogTests {
     private func log(_ text: String) throws -> Configuration.Log { try load(Sample.root("log: \(text)")).log }
 
-    @Test func thePlaceMayStandAlone() throws {
+    @Test func accessMayBeJustADestination() throws {
         #expect(try self.log("{access: stdout}") == .init(level: .info, access: .stdout, accessFormat: .json))
         #expect(try self.log("{access: {to: /a/b.log}}") == self.log("{access: /a/b.log}"))
         #expect(try self.log("{access: {to: off, format: combined}}").access == .off)
@@ -31,13 +31,13 @@ import Testing
         #expect(template.parts == parts)
     }
 
-    @Test func secretsAreLeftOutUnlessTheyAreWanted() throws {
-        #expect(try self.log("{access: stdout}").redactsAccess)
-        #expect(try self.log("{access: {to: stdout}}").redactsAccess)
-        #expect(try !self.log("{access: {to: stdout, redact: false}}").redactsAccess)
+    @Test func secretsAreRedactedByDefault() throws {
+        #expect(try self.log("{access: stdout}").redactsAccessLog)
+        #expect(try self.log("{access: {to: stdout}}").redactsAccessLog)
+        #expect(try !self.log("{access: {to: stdout, redact: false}}").redactsAccessLog)
     }
 
-    @Test func aBlockOfYAMLIsOneLine() throws {
+    @Test func aBlockScalarLosesItsTrailingNewline() throws {
         let yaml = Sample.root("log:", "  access:", "    to: stdout", "    format: |", "      ${status} ${path}")
         #expect(try load(yaml).log == self.log("{access: {to: stdout, format: \"${status} ${path}\"}}"))
     }
@@ -54,8 +54,8 @@ import Testing
     }
 
     @Test func messagesHaveALimit() throws {
-        #expect(try self.log("{access: stdout}").messageMax == nil)
-        #expect(try self.log("{access: stdout, max_message_size: 2KiB}").messageMax == 2_048)
+        #expect(try self.log("{access: stdout}").maxMessageSize == nil)
+        #expect(try self.log("{access: stdout, max_message_size: 2KiB}").maxMessageSize == 2_048)
         let found = failures(of: Sample.root("log: {max_message_size: 1023B}"))
         #expect(found.count == 1 && found.first?.contains("log.max_message_size: must be 1KiB to 1MiB") == true)
     }
@@ -65,7 +65,7 @@ import Testing
         ("{facility: local8}", "local8"),
         ("{tag: a b}", "log.syslog.tag: must be a name of up to 48 printable ASCII characters without spaces"),
     ])
-    func aWrongServerIsToldWithARemedy(server: String, error: String) {
+    func aWrongServerIsReportedWithARemedy(server: String, error: String) {
         let found = failures(of: Sample.root("log: {syslog: \(server)}"))
         #expect(found.count == 1 && found.first?.contains(error) == true, "\(found)")
     }
@@ -80,12 +80,12 @@ import Testing
         ("{to: stdout, format: \"${path}\\n${path}\"}", "must be one line without control characters but tabs"),
         ("{to: stdout, form: json}", "log.access.form: unknown key; did you mean \"format\"?"),
     ])
-    func whatIsWrongIsToldWithARemedy(access: String, error: String) {
+    func errorsIncludeARemedy(access: String, error: String) {
         let found = failures(of: Sample.root("log: {access: \(access)}"))
         #expect(found.count == 1 && found.first?.contains(error) == true, "\(found)")
     }
 
-    @Test func routesKnowNoneOfTheLogsNames() {
+    @Test func logVariablesAreUnavailableInRoutes() {
         #expect(Template("${status}").unknownNames == ["status"])
         #expect(Template("${status}", isForLog: true).unknownNames == [])
     }

@@ -11,13 +11,13 @@ import Testing
         ("health-check", "health_check"), ("HealthCheck", "health_check"), ("timeout", "timeouts"), ("nmae", "name"),
         ("max_conn", "max_connections"), ("roundrobin", "round_robin"),
     ])
-    func aSlipFindsTheName(_ written: String, _ meant: String) {
-        #expect(NameSuggestion.of(written, among: keys) == meant)
+    func aTypoFindsTheName(_ written: String, _ meant: String) {
+        #expect(NameSuggestion.closest(written, among: keys) == meant)
     }
 
     @Test(arguments: ["", "x", "port", "certificate", "na", "sticky"])
     func anotherWordFindsNone(_ written: String) {
-        #expect(NameSuggestion.of(written, among: keys) == nil)
+        #expect(NameSuggestion.closest(written, among: keys) == nil)
     }
 
     private func distance(_ one: [UInt8], _ other: [UInt8]) -> Int {
@@ -31,7 +31,7 @@ import Testing
         #expect(NameSuggestion.distance(word, other, limit: 3) == nil)
     }
 
-    @Test func distanceIsSymmetricZeroForEqualsAndOneForOneSlip() {
+    @Test func distanceIsSymmetricZeroForEqualsAndOneForOneTypo() {
         var random = FuzzInputGenerator(seed: 7)
         for _ in 0..<300 {
             let word = (0..<Int.random(in: 2..<12, using: &random)).map { _ in

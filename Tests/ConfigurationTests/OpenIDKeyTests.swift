@@ -7,7 +7,7 @@ struct OIDCSettingsTests {
     private static let client = "issuer: \"https://login.example\", client_id: site"
 
     @Test("a route inherits the listener's client and unset values")
-    func levels() throws {
+    func inheritance() throws {
         let yaml = """
             pools: {api: {backends: ["10.0.0.1:80"]}}
             listeners:
@@ -22,14 +22,14 @@ struct OIDCSettingsTests {
                   - {pool: api}
             """
         let routes = try load(yaml).listeners[0].routes
-        var usual = try #require(routes[3].openID)
+        var usual = try #require(routes[3].oidc)
         #expect(usual.client.scopes == ["openid", "email", "groups"] && usual.client.path == "/in")
-        #expect(usual.client.lifetime == .seconds(3_600) && usual.allowed == [.init(domains: ["a.example"])])
-        #expect(routes[0].openID?.client == usual.client && routes[0].openID?.tokens?.keys == .file("/k"))
-        #expect(routes[0].openID?.allowed == [.init(groups: ["ops"])] && routes[0].openID?.groupsClaim == "roles")
+        #expect(usual.client.sessionLifetime == .seconds(3_600) && usual.allowRules == [.init(domains: ["a.example"])])
+        #expect(routes[0].oidc?.client == usual.client && routes[0].oidc?.jwt?.keys == .file("/k"))
+        #expect(routes[0].oidc?.allowRules == [.init(groups: ["ops"])] && routes[0].oidc?.groupsClaim == "roles")
         #expect(routes[1].authentication == nil)
-        usual.tokens = nil
-        #expect(routes[2].openID == usual)
+        usual.jwt = nil
+        #expect(routes[2].oidc == usual)
     }
 
     @Test(
@@ -50,7 +50,7 @@ struct OIDCSettingsTests {
             ("openid: {\(client)}, basic_auth: /a", "basic_auth and openid exclude each other"),
         ]
     )
-    func faults(keys: String, expected: String) {
+    func reportsErrors(keys: String, expected: String) {
         let errors = failures(of: Sample.routes("- {\(keys), pool: api}"))
         #expect(errors.count == 1 && errors[0].contains(expected), "\(errors)")
     }
@@ -69,11 +69,11 @@ struct OIDCSettingsTests {
             ("host: b.example", "", false), ("host: \"*.a.example\"", "", false), ("path: /b", ", path: /other", false),
         ]
     )
-    func mixUp(match: String, keys: String, isRefused: Bool) {
+    func mixUp(match: String, keys: String, isRejected: Bool) {
         let yaml = Sample.routes(
             "- {match: {host: a.example, path: /a}, openid: {\(Self.client)}, pool: api}",
             "- {match: {\(match)}, openid: {issuer: \"https://other.example\", client_id: site\(keys)}, pool: api}"
         )
-        #expect(failures(of: yaml).map { $0.hasSuffix("give one another path") } == (isRefused ? [true] : []))
+        #expect(failures(of: yaml).map { $0.hasSuffix("give one another path") } == (isRejected ? [true] : []))
     }
 }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct PackedSettingsTests {
     @Test(arguments: [0, 127, 128, 20_000])
-    func settings_come_back_as_they_were(length: Int) {
+    func settings_round_trip(length: Int) {
         let text = Setting.text(String(repeating: "x", count: length))
         let list = Setting.list(Array(repeating: "\u{E4}", count: length))
         let all: Setting = ["text": text, "": [list, [:], ["inner": text]], "last": "1"]

@@ -20,7 +20,7 @@ import Testing
     }
 
     /// A fragment of the container `NAME` with one pool `app` and these routes.
-    private func part(_ name: String, created: Int = 0, pool: String = "", routes: String...) throws
+    private func fragment(_ name: String, created: Int = 0, pool: String = "", routes: String...) throws
         -> ConfigurationFragment
     {
         try ConfigurationFragment(
@@ -33,12 +33,12 @@ import Testing
         )
     }
 
-    private func join(_ parts: ConfigurationFragment..., to file: Configuration) -> (
+    private func join(_ fragments: ConfigurationFragment..., to file: Configuration) -> (
         configuration: Configuration, faults: [String]
     ) {
         var merger = FragmentMerger()
-        let (configuration, faults) = merger.join(FragmentTable(parts), to: file) { $0.contains("(") ? "no" : nil }
-        return (configuration, faults.map(\.description))
+        let (configuration, diagnostics) = merger.merge(FragmentTable(fragments), to: file) { $0.contains("(") ? "no" : nil }
+        return (configuration, diagnostics.map(\.description))
     }
 
     /// The routes of `web`, each as its hosts, path and target pool or status.
@@ -67,47 +67,47 @@ import Testing
         }
     }
 
-    @Test func aPartAddsPoolsOfItsOwnNameAndRoutesToThem() throws {
+    @Test func aFragmentAddsScopedPoolsAndRoutes() throws {
         let file = try file()
-        let (whole, faults) = join(
-            try part("a", routes: "{match: {host: a.test}, pool: app}"),
-            try part("b", routes: "{match: {host: b.test}, pool: app}"),
+        let (whole, diagnostics) = join(
+            try fragment("a", routes: "{match: {host: a.test}, pool: app}"),
+            try fragment("b", routes: "{match: {host: b.test}, pool: app}"),
             to: file
         )
-        #expect(faults == [])
+        #expect(diagnostics == [])
         #expect(whole.pools.map(\.name) == ["own", "spare", "app@a", "app@b"])
         #expect(whole.pools.map(\.origin) == [nil, nil, "container a", "container b"])
         #expect(routes(of: whole) == ["a.test app@a", "b.test app@b"])
         #expect(whole.listeners[1] == file.listeners[1])
     }
 
-    @Test func allThatNamesAPoolNamesThePartsOwn() throws {
-        let (whole, faults) = join(
-            try part("a", routes: "{match: {host: a.test}, pool: app}"),
-            try part(
+    @Test func poolReferencesResolveWithinTheFragment() throws {
+        let (whole, diagnostics) = join(
+            try fragment("a", routes: "{match: {host: a.test}, pool: app}"),
+            try fragment(
                 "b",
                 routes: "{match: {host: b.test}, pools: [{pool: app}], mirror: {pool: app}, forward_auth: {pool: app}}"
             ),
             to: try file()
         )
-        #expect(faults == [])
+        #expect(diagnostics == [])
         let route = try #require(whole.listeners[0].allRoutes.first { $0.mirror != nil })
         #expect(route.target == .split([Route.WeightedTarget(pool: 3, weight: 1)], key: nil))
         #expect(route.mirror?.pool == 3)
-        guard case .service(let service) = route.authentication else { throw Missing() }
+        guard case .forwardAuth(let service) = route.authentication else { throw Missing() }
         #expect(service.pool == 3)
     }
 
     private struct Missing: Error {}
 
-    @Test func theMoreExactRouteComesFirstBetweenThoseOfTheFile() throws {
+    @Test func dynamicRoutesAreSortedBySpecificity() throws {
         let file = try file("{match: {path_prefix: /own}, pool: own}, {pool: spare}")
-        let (whole, faults) = join(
-            try part("none", created: 1, routes: "{match: {path_prefix: /long/path}, pool: app}"),
-            try part("wide", created: 2, routes: "{match: {host: '*.test'}, pool: app}"),
-            try part("narrow", created: 3, routes: "{match: {host: '*.a.test'}, pool: app}"),
-            try part("old", created: 4, routes: "{match: {host: x.a.test}, pool: app}"),
-            try part(
+        let (whole, diagnostics) = join(
+            try fragment("none", created: 1, routes: "{match: {path_prefix: /long/path}, pool: app}"),
+            try fragment("wide", created: 2, routes: "{match: {host: '*.test'}, pool: app}"),
+            try fragment("narrow", created: 3, routes: "{match: {host: '*.a.test'}, pool: app}"),
+            try fragment("old", created: 4, routes: "{match: {host: x.a.test}, pool: app}"),
+            try fragment(
                 "new",
                 created: 5,
                 routes: "{match: {host: x.a.test, path_prefix: /b}, pool: app}",
@@ -116,7 +116,7 @@ import Testing
             ),
             to: file
         )
-        #expect(faults == [])
+        #expect(diagnostics == [])
         #expect(
             routes(of: whole) == [
                 "/own own", "x.a.test/bc app@new", "x.a.test=/b app@new", "x.a.test/b app@new", "x.a.test app@old",
@@ -125,69 +125,69 @@ import Testing
         )
     }
 
-    @Test func anExpressionIsNoClaimOnAllHosts() throws {
+    @Test func aHostRegexDoesNotClaimAllHosts() throws {
         func route(_ hosts: String) -> String { "{match: {headers: {host: {regex: '\(hosts)'}}}, pool: app}" }
-        let (whole, faults) = join(
-            try part("rest", created: 1, routes: "{pool: app}"),
-            try part("a", created: 2, routes: route("a[0-9]+")),
-            try part("b", created: 3, routes: route("b[0-9]+")),
-            try part("copy", created: 4, routes: route("a[0-9]+")),
-            try part("wide", created: 5, routes: "{match: {host: '*.test'}, pool: app}"),
+        let (whole, diagnostics) = join(
+            try fragment("rest", created: 1, routes: "{pool: app}"),
+            try fragment("a", created: 2, routes: route("a[0-9]+")),
+            try fragment("b", created: 3, routes: route("b[0-9]+")),
+            try fragment("copy", created: 4, routes: route("a[0-9]+")),
+            try fragment("wide", created: 5, routes: "{match: {host: '*.test'}, pool: app}"),
             to: try file()
         )
         #expect(routes(of: whole) == ["*.test app@wide", " app@a", " app@b", " app@rest"])
         #expect(
-            faults == [
+            diagnostics == [
                 "container copy: error: every host like a[0-9]+ already belongs to container a; "
                     + "change one of them"
             ]
         )
     }
 
-    @Test func aRouteWithAPatternAndAHostHasThePlaceOfEach() throws {
+    @Test func eachHostOfARouteIsRankedSeparately() throws {
         let (whole, _) = join(
-            try part("a", created: 1, routes: "{match: {host: ['*.test', b.test]}, pool: app}"),
-            try part("b", created: 2, routes: "{match: {host: a.test}, pool: app}"),
+            try fragment("a", created: 1, routes: "{match: {host: ['*.test', b.test]}, pool: app}"),
+            try fragment("b", created: 2, routes: "{match: {host: a.test}, pool: app}"),
             to: try file()
         )
         #expect(routes(of: whole) == ["a.test app@b", "b.test app@a", "*.test app@a"])
     }
 
-    @Test func limitsOfRoutesGoOnWhereTheRoutesMove() throws {
+    @Test func limitScopesSurviveReordering() throws {
         let file = try file("{match: {path_prefix: /own}, pool: own}, {pool: spare}")
         let routes = ["{match: {host: a.test}, pool: app}", "{match: {host: a.test, path: /b}, pool: app}"]
-        let (whole, _) = join(try part("a", routes: routes[0], routes[1]), to: file)
-        #expect(whole.listeners[0].allRoutes.map(\.countedAs) == [nil, "container a 1", "container a 0", "1"])
+        let (whole, _) = join(try fragment("a", routes: routes[0], routes[1]), to: file)
+        #expect(whole.listeners[0].allRoutes.map(\.limitScope) == [nil, "container a 1", "container a 0", "1"])
     }
 
     @Test func aRedirectToTLSStaysBeforeAllOthers() throws {
         let file = try file("{redirect: {scheme: https}}")
-        let (whole, _) = join(try part("a", routes: "{match: {host: a.test}, pool: app}"), to: file)
+        let (whole, _) = join(try fragment("a", routes: "{match: {host: a.test}, pool: app}"), to: file)
         #expect(routes(of: whole) == [" ?", "a.test app@a"])
     }
 
-    @Test func theOlderOneHasAHostAndPathWhateverTheOrderInWhichTheyAreTold() throws {
-        let old = try part("old", created: 5, routes: "{match: {host: [a.test, b.test]}, pool: app}")
-        let new = try part(
+    @Test func theOlderFragmentWinsAConflictInAnyOrder() throws {
+        let old = try fragment("old", created: 5, routes: "{match: {host: [a.test, b.test]}, pool: app}")
+        let new = try fragment(
             "new",
             created: 6,
             routes: "{match: {host: [b.test, c.test], path_prefix: /, methods: GET}, pool: app}",
             "{match: {host: b.test, path: /x}, pool: app}"
         )
-        let fault = "container new: error: b.test already belongs to container old; change one of them"
-        for parts in [[old, new], [new, old]] {
-            let (whole, faults) = join(parts[0], parts[1], to: try file())
-            #expect(faults == [fault])
+        let message = "container new: error: b.test already belongs to container old; change one of them"
+        for fragments in [[old, new], [new, old]] {
+            let (whole, diagnostics) = join(fragments[0], fragments[1], to: try file())
+            #expect(diagnostics == [message])
             #expect(routes(of: whole) == ["a.test app@old", "b.test=/x app@new", "b.test app@old", "c.test/ app@new"])
         }
     }
 
-    @Test func whatTheFileTakesWhollyIsTold() throws {
+    @Test func conflictsWithStaticRoutesAreReported() throws {
         let file = try file(
             "{match: {host: a.test}, pool: own}, {match: {host: b.test, methods: POST}, pool: own}"
         )
-        let (whole, faults) = join(
-            try part(
+        let (whole, diagnostics) = join(
+            try fragment(
                 "a",
                 routes: "{match: {host: [a.test, b.test]}, pool: app}",
                 "{match: {host: a.test, path: /x}, pool: app}"
@@ -196,14 +196,14 @@ import Testing
         )
         let reason = "already belongs to the node's own configuration; change one of them"
         #expect(
-            faults == ["container a: error: a.test with the path /x \(reason)", "container a: error: a.test \(reason)"]
+            diagnostics == ["container a: error: a.test with the path /x \(reason)", "container a: error: a.test \(reason)"]
         )
         #expect(routes(of: whole) == ["a.test own", "b.test own", "b.test app@a"])
     }
 
-    @Test func whatIsWrongWithOnePartConcernsNoOtherAndItsRoutesStayClosed() throws {
-        let (whole, faults) = join(
-            try part(
+    @Test func anInvalidFragmentBlocksOnlyItsOwnRoutes() throws {
+        let (whole, diagnostics) = join(
+            try fragment(
                 "bad",
                 pool: ", algorithm: fair",
                 routes: "{match: {host: a.test}, pool: app}",
@@ -211,32 +211,32 @@ import Testing
                 "{match: {host: b.test}, basic_auth: {user: x}, pool: app}",
                 "{mach: {host: d.test}, pool: app}"
             ),
-            try part("good", routes: "{match: {host: c.test}, pool: app}"),
+            try fragment("good", routes: "{match: {host: c.test}, pool: app}"),
             to: try file()
         )
         #expect(whole.pools.map(\.name) == ["own", "spare", "app@good"])
         #expect(routes(of: whole) == ["a.test 503", "b.test 503", "c.test app@good"])
-        #expect(faults.allSatisfy { $0.hasPrefix("container bad: error: ") })
-        #expect(faults.contains { $0.contains(" pools.app.algorithm: must be round_robin, ") })
+        #expect(diagnostics.allSatisfy { $0.hasPrefix("container bad: error: ") })
+        #expect(diagnostics.contains { $0.contains(" pools.app.algorithm: must be round_robin, ") })
         #expect(
-            faults.contains(
+            diagnostics.contains(
                 "container bad: error: listeners.web.routes[1].match.path_regex: "
                     + "must be a regular expression (PCRE2): no"
             )
         )
     }
 
-    @Test func aPartMayNameNoPoolButItsOwn() throws {
+    @Test func aFragmentCannotUseOtherPools() throws {
         for pool in ["own", "app@a", "'${map:x}'"] {
-            let (whole, faults) = join(
-                try part("a", routes: "{match: {host: a.test}, pool: app}"),
-                try part("b", routes: "{match: {host: b.test}, pool: \(pool)}"),
+            let (whole, diagnostics) = join(
+                try fragment("a", routes: "{match: {host: a.test}, pool: app}"),
+                try fragment("b", routes: "{match: {host: b.test}, pool: \(pool)}"),
                 to: try file()
             )
             #expect(routes(of: whole) == ["a.test app@a", "b.test 503"])
-            #expect(!faults.isEmpty)
+            #expect(!diagnostics.isEmpty)
         }
-        let (whole, faults) = join(
+        let (whole, diagnostics) = join(
             try ConfigurationFragment(
                 "container a",
                 yaml: "listeners: {web: {routes: [{match: {host: a.test}, pool: own}]}}"
@@ -245,56 +245,56 @@ import Testing
         )
         #expect(routes(of: whole) == ["a.test 503"])
         #expect(
-            faults == [#"container a: error: listeners.web.routes[0].pool: no pool is named "own"; pools are none"#]
+            diagnostics == [#"container a: error: listeners.web.routes[0].pool: no pool is named "own"; pools are none"#]
         )
     }
 
     @Test func listenersThatTheFileDoesNotOpenGetNothing() throws {
         let file = try file()
-        let (whole, faults) = join(
+        let (whole, diagnostics) = join(
             try ConfigurationFragment("container a", yaml: "listeners: {inner: {routes: [{respond: {status: 200}}]}}"),
             to: file
         )
         #expect(whole == file)
         #expect(
-            faults == [
+            diagnostics == [
                 "container a: error: listeners.inner: this listener accepts no routes from this source; use one of: web"
             ]
         )
     }
 
     @Test func twoPoolsNeverHaveOneName() throws {
-        let (whole, faults) = join(
-            try part("a", created: 1, routes: "{match: {host: a.test}, pool: app}"),
+        let (whole, diagnostics) = join(
+            try fragment("a", created: 1, routes: "{match: {host: a.test}, pool: app}"),
             ConfigurationFragment(
                 origin: "service a",
                 created: 2,
-                tree: try part("a", routes: "{match: {host: b.test}, pool: app}").tree
+                tree: try fragment("a", routes: "{match: {host: b.test}, pool: app}").tree
             ),
             to: try file()
         )
         #expect(routes(of: whole) == ["a.test app@a"])
         #expect(
-            faults == [
+            diagnostics == [
                 "service a: error: the pool app@a is already defined elsewhere; rename one of them"
             ]
         )
     }
 
-    @Test func whatAListenerAsksOfAllHoldsForAddedRoutesToo() throws {
+    @Test func dynamicRoutesInheritListenerAccessSettings() throws {
         let file = try file(listener: ", basic_auth: {users: {u: hash}}, request_id: true")
-        let (whole, faults) = join(
-            try part("a", routes: "{match: {host: a.test}, pool: app}"),
-            try part("b", routes: "{match: {host: b.test}, pool: app, basic_auth: off}"),
-            try part("c", routes: "{match: {host: c.test}, pool: app, forward_auth: {pool: app}}"),
+        let (whole, diagnostics) = join(
+            try fragment("a", routes: "{match: {host: a.test}, pool: app}"),
+            try fragment("b", routes: "{match: {host: b.test}, pool: app, basic_auth: off}"),
+            try fragment("c", routes: "{match: {host: c.test}, pool: app, forward_auth: {pool: app}}"),
             to: file
         )
         #expect(routes(of: whole) == ["a.test app@a", "b.test 503", "c.test 503"])
         let route = whole.listeners[0].allRoutes[0]
-        guard case .password(let passwords) = route.authentication else { throw Missing() }
+        guard case .basicAuth(let passwords) = route.authentication else { throw Missing() }
         #expect(passwords.users == ["u": "hash"])
         #expect(route.requestHeaders.set.map(\.name) == ["x-request-id"])
-        #expect(faults.count == 2)
+        #expect(diagnostics.count == 2)
     }
 
     @Test func certificatesAreOrderedForAddedHostsWhereTheFileOrdersThemForRoutes() throws {
@@ -307,36 +307,36 @@ import Testing
                 certificates: {authority: letsencrypt}
                 """
             let file = try load(yaml)
-            #expect(file.listeners[0].tls?.automatic == (names.count > 1 ? [] : names))
-            let (whole, faults) = join(
-                try part("a", routes: "{match: {host: [a.test, '*.a.test']}, pool: app}"),
-                try part("b", created: 1, routes: "{match: {host: b.test}, pool: app}"),
+            #expect(file.listeners[0].tls?.acmeNames == (names.count > 1 ? [] : names))
+            let (whole, diagnostics) = join(
+                try fragment("a", routes: "{match: {host: [a.test, '*.a.test']}, pool: app}"),
+                try fragment("b", created: 1, routes: "{match: {host: b.test}, pool: app}"),
                 to: file
             )
-            #expect(faults == [])
-            #expect(whole.listeners[0].tls?.automatic == names)
+            #expect(diagnostics == [])
+            #expect(whole.listeners[0].tls?.acmeNames == names)
         }
     }
 
-    @Test func aPartIsReadAgainOnlyWhenItOrTheFileHasChanged() throws {
+    @Test func aFragmentIsReparsedOnlyAfterAChange() throws {
         var merger = FragmentMerger()
         var count = 0
-        func join(_ parts: [ConfigurationFragment], to file: Configuration) -> [String] {
+        func join(_ fragments: [ConfigurationFragment], to file: Configuration) -> [String] {
             count = 0
-            let whole = merger.join(FragmentTable(parts), to: file) { _ in
+            let whole = merger.merge(FragmentTable(fragments), to: file) { _ in
                 count += 1
                 return nil
             }
             return routes(of: whole.configuration)
         }
         let regex = "{match: {path_regex: /x+}, pool: app}"
-        let (a, b) = (try part("a", routes: regex), try part("b", routes: "{match: {path_regex: /y+}, pool: app}"))
+        let (a, b) = (try fragment("a", routes: regex), try fragment("b", routes: "{match: {path_regex: /y+}, pool: app}"))
         let file = try file()
         #expect(join([a, b], to: file).count == 2)
         #expect(count == 2)
         #expect(join([a, b], to: file).count == 2)
         #expect(count == 0)
-        let changed = try part("a", pool: ", keepalive: 1", routes: regex)
+        let changed = try fragment("a", pool: ", keepalive: 1", routes: regex)
         #expect(join([changed, b], to: file).count == 2)
         #expect(count == 1)
         #expect(join([b], to: file) == ["~/y+ app@b"])
@@ -344,20 +344,20 @@ import Testing
         #expect(count == 2)
     }
 
-    @Test func withoutTheSectionPartsAddNothing() throws {
+    @Test func fragmentsAreIgnoredWithoutTheSourceSection() throws {
         let file = try load(Sample.minimal)
-        let (whole, faults) = join(try part("a", routes: "{match: {host: a.test}, pool: app}"), to: file)
+        let (whole, diagnostics) = join(try fragment("a", routes: "{match: {host: a.test}, pool: app}"), to: file)
         #expect(whole == file)
-        #expect(faults == [])
+        #expect(diagnostics == [])
     }
 }
 
 extension Listener {
     /// All routes in matching order, with dynamic exact-host routes sorted by host, which does not affect matching.
     var allRoutes: [Route] {
-        guard !added.isEmpty else { return routes }
-        let wider = added.filter { $0.bucket == RouteGroup.widerBucket }
-        let exact = added.dropLast(wider.count).flatMap(\.routes).sorted { "\($0.match.hosts)" < "\($1.match.hosts)" }
+        guard !dynamicRoutes.isEmpty else { return routes }
+        let wider = dynamicRoutes.filter { $0.bucket == RouteGroup.wildcardBucket }
+        let exact = dynamicRoutes.dropLast(wider.count).flatMap(\.routes).sorted { "\($0.match.hosts)" < "\($1.match.hosts)" }
         return leadingRoutes + exact + wider.flatMap(\.routes)
     }
 }

@@ -30,7 +30,7 @@ import Testing
         (#"methods: "*""#, "leave methods out to match all of them"),
         (#"body: {json_pointer: /a, equals: "*b*"}"#, #"write regex: ".*b.*" instead of equals"#),
     ])
-    func aStarThatStandsForItselfIsTold(match: String, remedy: String) throws {
+    func aLiteralStarWarns(match: String, remedy: String) throws {
         let found = try warnings(match)
         #expect(found.count == 1 && found[0].hasSuffix(remedy) && found[0].contains(": warning: "), "\(found)")
     }
@@ -39,7 +39,7 @@ import Testing
         ("^/api", "/api.*"), ("^/api$", "/api"), ("/api$", ".*/api"), ("^/api/.*", "/api/.*"), ("^/a|/b$", "/a.*|.*/b"),
         ("^/(a|b)$", "/(a|b)"), ("(?i)^/api", "(?i)/api.*"), (#"/a[$|]$"#, ".*/a[$|]"), ("^/a|^/b", "/a.*|/b.*"),
     ])
-    func anExpressionForAPartOfAValueIsTold(expression: String, remedy: String) throws {
+    func anAnchoredRegexWarns(expression: String, remedy: String) throws {
         for match in ["path_regex: '\(expression)'", "headers: {a: {regex: '\(expression)'}}"] {
             let found = try warnings(match)
             #expect(found.count == 1 && found[0].hasSuffix("write \"\(remedy)\""), "\(found)")
@@ -51,11 +51,11 @@ import Testing
         "path_regex: /api/.*", #"path_regex: '/a\$'"#, "path_regex: '/[^/]+'", "headers: {a: {regex: '.*Mobile.*'}}",
         "headers: {a: 2*3}", "path_prefix: /", "body: {regex: '^{'}", "host: \"*.example.com\"",
     ])
-    func whatMeansWhatItSaysIsNot(match: String) throws {
+    func validPatternsDoNotWarn(match: String) throws {
         #expect(try warnings(match) == [])
     }
 
-    @Test func theExpressionOfAFieldOfTheBodyMatchesItsWholeValue() throws {
+    @Test func aBodyFieldRegexMatchesTheWholeValue() throws {
         #expect(try warnings("body: {json_pointer: /a, regex: ^b}").count == 1)
     }
 }

@@ -16,7 +16,7 @@ import Testing
         #expect(try load(Sample.routes("- {pool: api, \(line)}")).listeners[0].routes[0].rateLimit == expected)
     }
 
-    @Test func listenersAndTheNodeHaveLimitsOnWhatIsThereAtATime() throws {
+    @Test func listenersAndTheNodeHaveConcurrencyLimits() throws {
         let listener = try load(Sample.listener("max_connections: 9", "max_requests: 8", "limits: {min_rate: 1KiB}"))
             .listeners[0]
         #expect(listener.maxConnections == 9 && listener.maxRequests == 8 && listener.limits.minRate == 1_024)
@@ -30,12 +30,12 @@ import Testing
         #expect(auto == standard)
     }
 
-    @Test(arguments: faults)
-    func whatIsWrongIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    @Test(arguments: errorCases)
+    func reportsErrors(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
-    static let faults = [
+    static let errorCases = [
         ErrorCase(
             Sample.root("node: {max_memory: 1MiB}"),
             "8:20",

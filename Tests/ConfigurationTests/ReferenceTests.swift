@@ -4,7 +4,7 @@ import Testing
 
 /// YAML anchors, aliases and merge keys.
 @Suite struct YAMLAliasTests {
-    @Test func aReferenceStandsForWhatItNames() throws {
+    @Test func anAliasExpandsToItsAnchor() throws {
         let yaml = """
             x-check: &check {path: /health, interval: 2s}
             listeners:
@@ -33,7 +33,7 @@ import Testing
         #expect(try load(yaml) == load(written))
     }
 
-    @Test func theMappingItselfGoesBeforeWhatItRefersToAndTheFirstReferenceBeforeOthers() throws {
+    @Test func explicitKeysAndEarlierMergesTakePrecedence() throws {
         let yaml = """
             x-one: &one {keepalive: 1, max_connections: 1}
             x-two: &two {keepalive: 2, max_connections: 2, critical: true}
@@ -52,7 +52,7 @@ import Testing
         #expect(pool.critical)
     }
 
-    @Test func aNameGoesOnToMeanTheLastValueThatHadIt() throws {
+    @Test func anAliasUsesTheLatestAnchor() throws {
         let yaml = """
             listeners:
               web: {address: 0.0.0.0:80, pool: api}
@@ -71,7 +71,7 @@ import Testing
         #expect(try load(yaml).listeners[0].routes[0].match.query == [.init(name: "<<", value: .present(true))])
     }
 
-    @Test func whatIsWrongWithAReferenceIsToldAtIt() {
+    @Test func errorsAreReportedAtTheAlias() {
         let yaml =
             Sample.root("node: *later", "log: &later {level: info}", "drain: {<<: *later, notice: 1s}") + """
                 x-c: &c [*c]
@@ -91,13 +91,13 @@ import Testing
         )
     }
 
-    @Test func referencesCannotNestBeyondTheLimit() {
+    @Test func aliasesCannotExceedTheDepthLimit() {
         let chain = (1...60).map { "x-\($0): &a\($0) [*a\($0 - 1)]" }.joined(separator: "\n")
         let errors = failures(of: Sample.root("x-0: &a0 1", chain))
         #expect(errors == ["apus.yaml:39:13: error: x-31[0]: is nested too deeply; the limit is 32 levels"])
     }
 
-    @Test func referencesStandForABoundedNumberOfValues() throws {
+    @Test func aliasExpansionIsLimited() throws {
         let list = "x-a: &a [" + Array(repeating: "1", count: 999).joined(separator: ",") + "]"
         func file(_ count: Int) -> String {
             Sample.root(list, "x-b: [" + Array(repeating: "*a", count: count).joined(separator: ",") + "]")

@@ -17,9 +17,9 @@ struct RemoteListTests {
             """
         let list = try #require(try lists(yaml).first)
         #expect(list.url == "https://a.example:8443/web?dc=eu")
-        #expect(list.interval == .seconds(30) && list.timeout == .seconds(2) && list.sizeMax == 65_536)
+        #expect(list.interval == .seconds(30) && list.timeout == .seconds(2) && list.maxSize == 65_536)
         #expect(list.headers == [Route.HeaderLine(name: "authorization", value: "Bearer x")])
-        #expect(list.tls.authorities == "/ca.pem" && list.tls.serverName == "b.example")
+        #expect(list.tls.caFile == "/ca.pem" && list.tls.serverName == "b.example")
         #expect(list.tls.certificate == CertificateFiles(certificate: "/c.pem", key: "/c.pem"))
         let pool = try #require(try load(Sample.backends("backends: \(yaml)")).pools.first)
         #expect(pool.sources[0].template.weight == 5 && pool.backends.map(\.name) == ["a:1"])
@@ -51,7 +51,7 @@ struct RemoteListTests {
             ("[{url: \"http://a/b\"}, {url: \"http://a/b\"}]", "has the same list; remove one"),
         ]
     )
-    func faults(backends: String, text: String) {
+    func reportsErrors(backends: String, text: String) {
         let found = failures(of: Sample.backends("backends: \(backends)"))
         #expect(found.count == 1 && found.first?.contains(text) == true, "\(found)")
         #expect(!found.contains { $0.contains("s3cret") }, "\(found)")

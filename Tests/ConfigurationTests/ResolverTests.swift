@@ -7,14 +7,14 @@ import Testing
         try load(Sample.root("resolver: \(text)")).resolver
     }
 
-    @Test func withoutItTheSystemsNameServersAreAsked() throws {
+    @Test func systemNameServersAreTheDefault() throws {
         let resolver = try load(Sample.minimal).resolver
         #expect(resolver.servers == [] && resolver.timeout == nil)
         #expect(resolver.interval == .seconds(1)...(.seconds(10)))
         #expect(resolver.hold.empty == .seconds(60) && resolver.hold.failed == .seconds(86_400))
     }
 
-    @Test func aServerMayStandWithoutItsPort() throws {
+    @Test func theServerPortIsOptional() throws {
         let servers = try resolver(#"{servers: [10.0.0.2, "10.0.0.2:8600", "fd00::2", "[fd00::2]:54"]}"#).servers
         #expect(servers.map(\.text) == ["10.0.0.2:53", "10.0.0.2:8600", "[fd00::2]:53", "[fd00::2]:54"])
         #expect(try resolver("{servers: 10.0.0.2}").servers.map(\.text) == ["10.0.0.2:53"])
@@ -24,12 +24,12 @@ import Testing
         ("5s", 5_000, 5_000), ("{min: 500ms}", 500, 10_000), ("{max: 1m}", 1_000, 60_000), ("{max: 200ms}", 200, 200),
         ("{min: 30s}", 30_000, 30_000), ("{min: 2s, max: 3s}", 2_000, 3_000),
     ])
-    func theIntervalIsOneOrHasBounds(text: String, least: Int, most: Int) throws {
+    func intervalIsADurationOrARange(text: String, least: Int, most: Int) throws {
         let interval = try resolver("{interval: \(text)}").interval
         #expect(interval == .milliseconds(least)...(.milliseconds(most)))
     }
 
-    @Test func theListIsHeldForOneTimeOrTwo() throws {
+    @Test func holdIsADurationOrAMapping() throws {
         var hold = try resolver("{hold: 5m, timeout: 250ms}").hold
         #expect(hold.empty == .seconds(300) && hold.failed == .seconds(300))
         hold = try resolver("{hold: {empty: 0s}}").hold
@@ -61,7 +61,7 @@ import Testing
         ("{timeout: 1m}", "timeout: must be 100ms to 30s, got 1m"),
         ("{nameservers: 10.0.0.2}", "nameservers: unknown key; did you mean \"servers\"?"),
     ])
-    func whatIsWrongIsToldWithARemedy(text: String, error: String) {
+    func errorsIncludeARemedy(text: String, error: String) {
         let found = failures(of: Sample.root("resolver: \(text)"))
         #expect(found.count == 1 && found.first?.hasSuffix(" error: resolver.\(error)") == true, "\(found)")
     }

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct RetrySettingsTests {
-    @Test func whatIsLeftOutHasItsDefault() throws {
+    @Test func omittedKeysHaveDefaults() throws {
         #expect(try load(Sample.minimal).pools[0].retries == nil)
         let retries = try load(Sample.pool("retries: {}")).pools[0].retries
         #expect(retries == .defaults)
@@ -42,17 +42,17 @@ import Testing
         #expect(route.retries?.attempts == 1)
     }
 
-    @Test func aPoolMayHaveALimitOfItsOwn() throws {
+    @Test func aPoolMayLimitConnections() throws {
         #expect(try load(Sample.minimal).pools[0].maxConnections == nil)
         #expect(try load(Sample.pool("max_connections: 50")).pools[0].maxConnections == 50)
     }
 
-    @Test(arguments: faults)
-    func whatIsWrongIsTold(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    @Test(arguments: errorCases)
+    func reportsErrors(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
-    static let faults = [
+    static let errorCases = [
         ErrorCase(
             Sample.pool("retries: 3"),
             "8:14",

@@ -13,7 +13,7 @@ import Testing
         #expect(route == Route(match: .init(), target: .redirect(.init(scheme: "https"))))
     }
 
-    @Test func aRedirectHasAllItsParts() throws {
+    @Test func allRedirectKeysAreParsed() throws {
         let route = try route(
             "- {match: {path_prefix: /a/}, redirect: {scheme: http, host: B.example, port: 81, path_prefix: /b/, status: "
                 + "308, strip_query: true}}"
@@ -29,7 +29,7 @@ import Testing
         #expect(route.target == .redirect(expected))
     }
 
-    @Test func aFixedAnswerHasAllItsParts() throws {
+    @Test func allDirectResponseKeysAreParsed() throws {
         let route = try route(#"- respond: {status: 503, body: "no\n", headers: {Retry-After: 5, x-a: [b, "c d"]}}"#)
         let lines = [("Retry-After", "5"), ("x-a", "b"), ("x-a", "c d")].map { Route.HeaderLine(name: $0, value: $1) }
         #expect(route.target == .respond(.init(status: 503, body: "no\n", headers: lines)))
@@ -44,7 +44,7 @@ import Testing
         #expect(route.target == .split(shares, key: .cookie("user")))
     }
 
-    @Test func whatHappensOnTheWayIsRead() throws {
+    @Test func allActionsAreParsed() throws {
         let route = try route(
             """
             - {match: {path_prefix: /}, pool: api, rewrite: {path: /x, host: "[::1]:80"}, request_headers: {set: {A: 1}, \
@@ -70,12 +70,12 @@ import Testing
         ("upgrades: off", [String]()), ("upgrades: Chat", ["chat"]),
         ("upgrades: [websocket, SPDY/3.1]", ["websocket", "spdy/3.1"]),
     ])
-    func protocolsAreNamed(_ line: String, _ names: [String]) throws {
+    func upgradeProtocolsAreParsed(_ line: String, _ names: [String]) throws {
         #expect(try load(Sample.listener(line)).listeners.first?.upgrades == names)
         #expect(try route("- {pool: api, \(line)}").upgrades == names)
     }
 
-    @Test func webSocketsWorkUnlessTold() throws {
+    @Test func webSocketsAreAllowedByDefault() throws {
         let configuration = try load(Sample.minimal)
         #expect(configuration.listeners.first?.upgrades == ["websocket"])
         #expect(configuration.listeners.first?.routes.first?.upgrades == nil)
@@ -99,6 +99,6 @@ import Testing
     ])
     func aConditionOnTheBodyIsRead(_ text: String, _ place: Route.Body.Selector, _ test: Route.Body.Test) throws {
         let route = try route("- {match: {body: \(text)}, pool: api}")
-        #expect(route.match.body == Route.Body(place: place, test: test, limit: 65_536))
+        #expect(route.match.body == Route.Body(selector: place, test: test, limit: 65_536))
     }
 }

@@ -25,7 +25,7 @@ import Testing
         "::1%eth0",
         "fe80::1%", "fe80::1%a/b", "fe80::1%interface-name-too-long", "fe80::1%a%b", "+1::", "-1::", "1 ::", "１::",
     ])
-    func whatIsNoIPv6AddressIsRefused(_ text: String) {
+    func invalidIPv6AddressesAreRejected(_ text: String) {
         #expect(ScopedAddress(v6: text) == nil)
     }
 
@@ -38,7 +38,7 @@ import Testing
         "-0.0.0.0", "10.0.0.-0",
         "", "1.2.3", "1.2.3.4.5", "256.1.1.1", "01.2.3.4", "1..2.3", "1.2.3.4 ", "0x1.2.3.4", "1.2.3.-4", "+1.2.3.4",
     ])
-    func whatIsNoIPv4AddressIsRefused(_ text: String) {
+    func invalidIPv4AddressesAreRejected(_ text: String) {
         #expect(ScopedAddress(v4: text) == nil)
     }
 
@@ -51,12 +51,12 @@ import Testing
     }
 
     @Test(arguments: ["", "s", "5", "5S", "+5s", "05s", "5ss", "5us", "٥s", "-5s", "1e3s"])
-    func whatIsNoDurationIsRefused(_ text: String) {
+    func invalidDurationsAreRejected(_ text: String) {
         #expect(Quantity.duration(text) == nil)
     }
 
     @Test(arguments: ["", "B", "5", "5KB", "5M", "-5B", "05B", "5TiB", "9999999999GiB"])
-    func whatIsNoSizeIsRefused(_ text: String) {
+    func invalidSizesAreRejected(_ text: String) {
         #expect(Quantity.size(text) == nil)
     }
 }

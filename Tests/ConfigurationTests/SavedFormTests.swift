@@ -15,12 +15,12 @@ import Testing
     }
 
     @Test(arguments: [true, false], ["", "\u{FEFF}"])
-    func textOf16BitsIsRead(isBigEndian: Bool, mark: String) throws {
+    func utf16IsDecoded(isBigEndian: Bool, mark: String) throws {
         let bytes = Self.units(mark + Self.text, isBigEndian: isBigEndian)
         #expect(try load(bytes: bytes) == load(bytes: Array(Self.text.utf8)))
     }
 
-    @Test func brokenTextOf16BitsIsTold() {
+    @Test func invalidUTF16IsReported() {
         let message = "apus.yaml:1:1: error: is not valid UTF-16; save the file as UTF-8"
         for end in [[0x20], [0x00, 0xD8]] as [[UInt8]] {
             do throws(ConfigurationErrors) {
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(arguments: [[0xFF, 0xFE], [0xFE, 0xFF]] as [[UInt8]])
-    func aMarkOf16BitsAndNothingElseIsAnEmptyFile(mark: [UInt8]) {
+    func aLoneUTF16BOMIsAnEmptyFile(mark: [UInt8]) {
         #expect(throws: ConfigurationErrors.self) { try load(bytes: mark) }
         do throws(ConfigurationErrors) { _ = try load(bytes: mark) } catch {
             #expect(error.description.contains("is empty"))
@@ -64,7 +64,7 @@ import Testing
         #expect(failures(of: broken).count == 1)
     }
 
-    @Test func quotesOfATypesetterAreLettersAndTold() throws {
+    @Test func curlyQuotesAreReported() throws {
         #expect(
             failures(of: Sample.root("node: {name: “lb-1”}")).last
                 == "apus.yaml:8:14: error: “ is a curly quote, which YAML treats as text; type \""

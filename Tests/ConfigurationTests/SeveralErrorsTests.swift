@@ -24,7 +24,7 @@ import Testing
 
         """
 
-    @Test func allAreToldInTheFilesOrder() {
+    @Test func allAreReportedInTheFilesOrder() {
         #expect(
             failures(of: Self.yaml) == [
                 "apus.yaml:3:5: error: pools.api.algoritm: unknown key; did you mean \"algorithm\"?",

@@ -43,13 +43,13 @@ struct InstancePortCheckerTests {
     }
 
     @Test("a systemd address is shared, but an unknown socket name is not")
-    func heldAddresses() {
+    func systemdAddresses() {
         let sockets: [String: [Endpoint]] = [
             "http": [.ip("::", port: 80)], "local": [.ip("127.0.0.1", port: 81)],
             "two": [.ip("::", port: 82), .ip("::", port: 83)],
         ]
         func count(_ listener: String, isFound: Bool = false) -> Int {
-            let host = HostInfo(instances: 2, isFound: isFound, sockets: sockets)
+            let host = HostInfo(instances: 2, isDetected: isFound, sockets: sockets)
             return self.problems(self.yaml(listener, "admin: off"), host).count
         }
         for address in ["0.0.0.0:80", "\"[::]:80\"", "127.0.0.1:81"] { #expect(count("address: \(address)") == 0) }
@@ -94,7 +94,7 @@ struct InstancePortCheckerTests {
             ),
         ] as [(String, Int, String?)]
     )
-    func movingPorts(more: String, instances: Int, problem: String?) {
+    func perInstancePorts(more: String, instances: Int, problem: String?) {
         let yaml = self.yaml("socket: http", "health: {socket: health}\n\(more)")
         let host = HostInfo(instances: instances, sockets: ["health": [.ip("::", port: 9_902)]])
         let found = self.problems(yaml, host)
@@ -104,7 +104,7 @@ struct InstancePortCheckerTests {
 
     @Test("a conflict is only a warning if the instance count was detected")
     func warning() {
-        let host = HostInfo(instances: 2, isFound: true)
+        let host = HostInfo(instances: 2, isDetected: true)
         let found = self.problems(self.yaml("address: 0.0.0.0:8080", ""), host)
         #expect(found.count == 1)
         #expect(found.first?.contains("warning: listeners.web.address") == true)
@@ -140,7 +140,7 @@ struct InstancePortCheckerTests {
         let yaml = self.yaml("address: 0.0.0.0:80", "cluster: {key_file: /var/tmp/a/cluster.key}")
         var host = HostInfo()
         #expect(self.problems(yaml, host) == [])
-        host.hiddenFolders = ["/var/tmp"]
+        host.inaccessibleDirectories = ["/var/tmp"]
         let found = self.problems(yaml, host)
         #expect(found.count == 1)
         #expect(

@@ -9,8 +9,8 @@ import Testing
 
     /// Bundles `site.yaml` as the rollout command does, and loads it as a host does.
     private func load(_ files: [String: String], own: String = own) throws -> Configuration {
-        let folder = Dictionary(uniqueKeysWithValues: files.map { ("work/" + $0.key, $0.value) })
-        let bundle = try ConfigurationBundle(path: "work/site.yaml", in: FakeHost(files: folder))
+        let directory = Dictionary(uniqueKeysWithValues: files.map { ("work/" + $0.key, $0.value) })
+        let bundle = try ConfigurationBundle(path: "work/site.yaml", in: FakeHost(files: directory))
         var host = FakeHost(
             files: ["/etc/apus/cluster.key": "secret", "/etc/apus/shared/word": "shared"],
             variables: ["HOME": "/root", "APUS_SHARED_WORD": "variable"]
@@ -20,11 +20,11 @@ import Testing
             places[file.path] = "/state/\(index).html"
             host.files["/state/\(index).html"] = String(decoding: file.bytes, as: UTF8.self)
         }
-        let part = SharedFragment(name: "site.yaml", places: places, matches: bundle.matches, folder: "/etc/apus/shared")
+        let part = SharedFragment(name: "site.yaml", localPaths: places, includeMatches: bundle.matches, directory: "/etc/apus/shared")
         return try Configuration.load(
             bytes: Array(own.utf8),
             file: "apus.yaml",
-            surroundings: host,
+            environment: host,
             shared: part,
             checkRegex: { _ in nil }
         )
@@ -89,7 +89,7 @@ import Testing
             ("pool: own", "certificates: {dns: {hook: /bin/sh}}", "own file"),
         ]
     )
-    func refused(route: String, more: String, words: String) {
+    func rejected(route: String, more: String, words: String) {
         let text = failure(Self.site(route, more: more))
         #expect(text.contains(words) && text.hasPrefix("site.yaml:"), "\(text)")
     }

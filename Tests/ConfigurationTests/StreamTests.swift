@@ -10,7 +10,7 @@ import Testing
         return try #require(try load(yaml).listeners.first)
     }
 
-    @Test func aPoolIsOneRouteForAll() throws {
+    @Test func poolIsACatchAllRoute() throws {
         let listener = try listener("address: 0.0.0.0:5432", "pool: api")
         #expect(listener.streams == [StreamRoute(pool: 0)])
         #expect(listener.routes == [] && listener.tls == nil && listener.acceptProxy == [])
@@ -33,7 +33,7 @@ import Testing
         #expect(listener.socket == "db" && listener.address == nil)
         #expect(listener.acceptProxy == [.network(bytes: [10, 0, 0, 0], prefix: 8)])
         #expect(listener.timeouts.head == .seconds(1) && listener.timeouts.idle == .seconds(86_400))
-        #expect(listener.tls?.carriesStreams == true)
+        #expect(listener.tls?.carriesRawTCP == true)
         #expect(
             listener.streams == [
                 StreamRoute(names: [.exact("a.example"), .wildcard(suffix: "b.example")], protocols: ["h2"], pool: 1),
@@ -42,7 +42,7 @@ import Testing
         )
     }
 
-    @Test func poolsKnowWhetherStreamsCome() throws {
+    @Test func poolsOfTCPListenersAreMarked() throws {
         let yaml = """
             listeners:
               db: {protocol: tcp, address: "0.0.0.0:1", pool: two}
@@ -52,12 +52,12 @@ import Testing
               two: {backends: ["a.example:2"], tls: {}, on_down: close, drain_deadline: 90s}
             """
         let pools = try load(yaml).pools
-        #expect(pools.map { $0.tls?.carriesStreams } == [false, true])
+        #expect(pools.map { $0.tls?.carriesRawTCP } == [false, true])
         #expect(pools.map(\.onDown) == [.keep, .close])
         #expect(pools.map(\.drainDeadline) == [nil, .seconds(90)])
     }
 
-    @Test func checksMayTalkAndAskElsewhere() throws {
+    @Test func tcpChecksSupportSendExpectAndPort() throws {
         let text = try load(Sample.pool(#"health_check: {type: tcp, send: "PING\r\n", expect: "+PONG", port: 6380}"#))
         #expect(text.pools[0].healthCheck?.kind == .text(send: Array("PING\r\n".utf8), expect: Array("+PONG".utf8)))
         #expect(text.pools[0].healthCheck?.port == 6_380)

@@ -21,12 +21,12 @@ import Testing
                 .init(certificate: "/c.pem", key: "/c.pem"),
             ]
         )
-        #expect(tls.refusesUnknownNames)
-        #expect(tls.minimum == .version12)
+        #expect(tls.rejectsUnknownNames)
+        #expect(tls.minimumVersion == .version12)
         #expect(tls.ciphers == ["ECDHE-RSA-AES128-SHA", "AES128-SHA"])
         #expect(
             tls.clientCertificates
-                == .init(authorities: "/ca.pem", revocations: "/revoked.pem", areRequired: false)
+                == .init(caFile: "/ca.pem", crlFile: "/revoked.pem", areRequired: false)
         )
         #expect(tls.hsts == .init(maxAge: .seconds(86_400), includesSubdomains: true, isPreloaded: false))
         #expect(tls.handshakes == .init(limit: 7, timeout: .seconds(3)))
@@ -38,18 +38,18 @@ import Testing
         )
         let expected = Pool.TLS(
             verifies: true,
-            authorities: "/ca.pem",
+            caFile: "/ca.pem",
             serverName: "app.example",
             certificate: .init(certificate: "/a.pem", key: "/a.key"),
-            minimum: .version13
+            minimumVersion: .version13
         )
         #expect(try load(yaml).pools[0].tls == expected)
         #expect(try load(Sample.pool("tls: {verify: false}")).pools[0].tls?.verifies == false)
         let byHost = try load(Sample.pool("tls: {server_name: \"${host}\"}")).pools[0].tls
-        #expect(byHost?.asksForHosts == true && byHost?.serverName == nil)
+        #expect(byHost?.usesRequestHostForSNI == true && byHost?.serverName == nil)
     }
 
-    @Test func aPoolsCiphersThatKeepNoSecretAreWarnedOf() throws {
+    @Test func ciphersWithoutForwardSecrecyWarn() throws {
         for (suite, isWarned) in [("AES128-GCM-SHA256", true), ("ECDHE-RSA-AES128-SHA", false)] {
             var warnings: [String] = []
             let configuration = try Configuration.load(
@@ -64,7 +64,7 @@ import Testing
     }
 
     @Test(arguments: [("{}", true), ("{type: tcp}", true), ("{host: a.example}", false), ("{port: 8080}", false)])
-    func aCheckThatNamesNoSiteIsWarnedOf(check: String, isWarned: Bool) throws {
+    func aHealthCheckWithoutAHostWarns(check: String, isWarned: Bool) throws {
         for (name, asks) in [("\"${host}\"", true), ("a.example", false)] {
             var warnings: [String] = []
             let yaml = Sample.pool("health_check: \(check)", "tls: {server_name: \(name)}")
@@ -78,21 +78,21 @@ import Testing
         }
     }
 
-    @Test func whatIsLeftOutHasItsDefault() throws {
+    @Test func omittedKeysHaveDefaults() throws {
         let tls = try #require(try load(Sample.listener("tls: {certificates: [/a.pem]}")).listeners[0].tls)
-        #expect(tls.minimum == .version12)
+        #expect(tls.minimumVersion == .version12)
         #expect(tls.ciphers == TLSCiphers.intermediate)
         #expect(tls.clientCertificates == nil && tls.hsts == nil)
         #expect(tls.handshakes == .init(limit: 1_024, timeout: .seconds(10)))
         let pool = try load(Sample.pool("tls: {}")).pools[0].tls
-        #expect(pool == Pool.TLS(verifies: true, minimum: .version12))
+        #expect(pool == Pool.TLS(verifies: true, minimumVersion: .version12))
         let two = try load(Sample.listener("tls: {certificates: [/a.pem], hsts: {}, client_certificates: {ca: /c}}"))
         #expect(two.listeners[0].tls?.hsts?.maxAge == .seconds(63_072_000))
         #expect(two.listeners[0].tls?.clientCertificates?.areRequired == true)
         #expect(try load(Sample.minimal).listeners[0].tls == nil && load(Sample.minimal).pools[0].tls == nil)
     }
 
-    @Test func filesAreCheckedByTheCallerAndToldAtTheirPlace() throws {
+    @Test func fileErrorsAreReportedAtTheirKeys() throws {
         let yaml = Sample.listener(
             "tls:",
             "  certificates:",
@@ -108,8 +108,8 @@ import Testing
                 checkRegex: { _ in nil },
                 checkFile: { file in
                     asked.append(file)
-                    if case .authorities = file { return [] }
-                    if case .revocations = file { return [] }
+                    if case .caFile = file { return [] }
+                    if case .crlFile = file { return [] }
                     if case .key = file { return [FileProblem("is another's; give the right one")] }
                     return [FileProblem("expires; renew it", isWarning: true)]
                 },
@@ -122,8 +122,8 @@ import Testing
         }
         #expect(
             asked == [
-                .certificate("/a.pem"), .key("/a.key", certificate: "/a.pem"), .authorities("/ca.pem"),
-                .revocations("/revoked.pem", authorities: "/ca.pem"),
+                .certificate("/a.pem"), .key("/a.key", certificate: "/a.pem"), .caFile("/ca.pem"),
+                .crlFile("/revoked.pem", caFile: "/ca.pem"),
             ]
         )
         let place = "apus.yaml:10:25: warning: listeners.web.tls.certificates[0].certificate: "

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct TemplateTests {
-    @Test func namesStandForSomething() {
+    @Test func variablesAreParsed() {
         let template = Template("a ${client_ip}:${client_port|0}${header:X-A|x|y}${1}${query:a b}!")
         #expect(
             template.parts == [
@@ -12,16 +12,16 @@ import Testing
                 .value(.parameter("a b"), fallback: ""), .text("!"),
             ]
         )
-        #expect(template.hasValues && template.unknownNames == [])
+        #expect(template.hasVariables && template.unknownNames == [])
     }
 
     @Test(arguments: [
         "", "$", "${", "$host", "{host}", "$ {host}", "${host", "$$", "%{host}", "a}b", "\\$", "${}", "${hots}", "${0}",
         "${100}", "${header:}", "${header:a b}", "${ host }", "${HOST}",
     ])
-    func allElseStandsForItself(text: String) {
+    func otherTextIsLiteral(text: String) {
         let template = Template(text)
-        #expect(template.parts == (text.isEmpty ? [] : [.text(text)]) && !template.hasValues)
+        #expect(template.parts == (text.isEmpty ? [] : [.text(text)]) && !template.hasVariables)
     }
 
     private func warnings(_ route: String) throws -> [String] {
@@ -52,9 +52,9 @@ import Testing
         (#"respond: {headers: {x-a: "$cookie_id"}}"#, "write ${cookie:id}"),
         (#"rewrite: {path: "/${1}"}, pool: api"#, "add one with groups"),
     ])
-    func whatIsMeantForOneIsTold(route: String, told: String) throws {
+    func misspelledVariablesWarn(route: String, expected: String) throws {
         let found = try warnings(route)
-        #expect(found.count == 1 && found[0].hasSuffix(told), "\(found)")
+        #expect(found.count == 1 && found[0].hasSuffix(expected), "\(found)")
     }
 
     @Test(arguments: [
@@ -64,16 +64,16 @@ import Testing
         #"rewrite: {host: "${header:x-a}.internal:80"}, pool: api"#,
         "request_headers: {set: {x-a: $5}, remove: [x-b]}, pool: api",
     ])
-    func whatIsMeantAsItIsWrittenIsNot(route: String) throws {
+    func validTemplatesDoNotWarn(route: String) throws {
         #expect(try warnings(route) == [])
     }
 
-    @Test func aHostOfValuesIsNoURL() {
+    @Test func aHostTemplateCannotBeAURL() {
         let yaml = Sample.routes(#"- {redirect: {host: "https://${host}"}}"#)
         #expect(failures(of: yaml).first?.contains("leave scheme and path out") == true)
     }
 
-    @Test func aTextHasSoManyNames() throws {
+    @Test func theNumberOfVariablesIsLimited() throws {
         let body = String(repeating: "${host}", count: 64)
         _ = try load(Sample.routes("- {respond: {body: \"\(body)\"}}"))
         #expect(failures(of: Sample.routes("- {respond: {body: \"\(body)${host}\"}}")).count == 1)

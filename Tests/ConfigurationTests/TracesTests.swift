@@ -23,15 +23,15 @@ import Testing
     )
     func paths(written: String, url: String) throws { #expect(try self.url(written) == url) }
 
-    @Test func all_that_may_be_said() throws {
+    @Test func all_keys_are_parsed() throws {
         let all = try self.traces(
             """
             sample: {share: 0.25%, header: X-Trace, parent: ignore}, headers: {authorization: Bearer x}, ca: /ca.pem, \
             attributes: {deployment.environment.name: test, number: 1}, queue: 1MiB
             """
         )
-        #expect(all.sample.share == 2_500 && all.sample.header == "x-trace" && all.sample.followsParents == false)
-        #expect(all.headers == [.init(name: "authorization", value: "Bearer x")] && all.authorities == "/ca.pem")
+        #expect(all.sample.ratePerMillion == 2_500 && all.sample.header == "x-trace" && all.sample.followsParents == false)
+        #expect(all.headers == [.init(name: "authorization", value: "Bearer x")] && all.caFile == "/ca.pem")
         #expect(all.attributes == ["deployment.environment.name": "test", "number": "1"] && all.queueSize == 1 << 20)
         #expect(try load(Sample.root("traces: off")).traces == nil)
     }
@@ -41,19 +41,19 @@ import Testing
         arguments: [("0%", 0), ("10%", 100_000), ("0.0001%", 1), ("12.5%", 125_000), ("100%", 1_000_000)]
     )
     func shares(written: String, millionths: Int) throws {
-        #expect(try self.traces("sample: \(written)").sample.share == millionths)
+        #expect(try self.traces("sample: \(written)").sample.ratePerMillion == millionths)
     }
 
-    @Test func listeners_and_routes_may_say_otherwise() throws {
+    @Test func listeners_and_routes_override_sampling() throws {
         func listener(_ keys: String, traces: String = "traces: {to: \"http://a\", sample: 10%}") throws -> Listener {
             let web = "listeners: {web: {address: \"0.0.0.0:80\", \(keys)}}\n"
             return try load("\(web)\(Sample.pools)\(traces)\n").listeners[0]
         }
-        #expect(try listener("pool: api").sample?.share == 100_000)
+        #expect(try listener("pool: api").sample?.ratePerMillion == 100_000)
         #expect(try listener("pool: api, traces: off").sample == nil)
         let own = try listener("pool: api, traces: {parent: ignore}").sample
-        #expect(own?.share == 100_000 && own?.followsParents == false)
-        #expect(try listener("pool: api, traces: 1%").sample?.share == 10_000)
+        #expect(own?.ratePerMillion == 100_000 && own?.followsParents == false)
+        #expect(try listener("pool: api, traces: 1%").sample?.ratePerMillion == 10_000)
         #expect(try listener("pool: api, traces: 1%", traces: "").sample == nil)
         let routes = try listener("routes: [{match: {path: /a}, respond: {}, traces: off}, {pool: api}]").routes
         #expect(routes.map(\.isTraced) == [false, true])
@@ -74,7 +74,7 @@ import Testing
             ("{to: \"http://a\", queue: 1KiB}", "must be 1MiB to 1GiB"),
         ]
     )
-    func faults(section: String, text: String) {
+    func reportsErrors(section: String, text: String) {
         let found = failures(of: Sample.root("traces: \(section)"))
         #expect(found.count == 1 && found.first?.contains(text) == true, "\(found)")
     }

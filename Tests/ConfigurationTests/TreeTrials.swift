@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test func aValueIsReadAsItWasWritten() async throws {
-        try await tryInputs(600) { maker in
+        try await checkProperty(600) { maker in
             let value = Self.value(&maker)
             let yaml = Self.block(value, indent: "", &maker)
             let report = ValidationReport(file: "apus.yaml")

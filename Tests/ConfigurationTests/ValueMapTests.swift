@@ -59,13 +59,13 @@ import Testing
             "maps.a.networks.unix: clients of a Unix socket have no address to look up; remove it"
         ),
     ])
-    func whatIsWrongIsTold(map: String, told: String) {
+    func reportsErrors(map: String, expected: String) {
         let errors = failures(of: Sample.root("maps:", "  " + map))
-        #expect(errors.count == 1 && errors[0].hasSuffix(told), "\(errors)")
+        #expect(errors.count == 1 && errors[0].hasSuffix(expected), "\(errors)")
     }
 
-    @Test func namesOfMapsAreCheckedWhereverTheyStand() {
-        let told = #"no map is named "x"; add it to maps"#
+    @Test func mapNamesAreValidatedEverywhere() {
+        let expected = #"no map is named "x"; add it to maps"#
         for yaml in [
             Sample.routes(#"- {request_headers: {set: {x-a: "${map:x}"}}, pool: api}"#),
             Sample.routes(#"- {match: {maps: {x: 1}}, pool: api}"#), Sample.routes(#"- pool: "${map:x}""#),
@@ -73,7 +73,7 @@ import Testing
             Sample.root(#"log: {access: {to: stdout, format: "${map:x}"}}"#),
         ] {
             let errors = failures(of: yaml)
-            #expect(errors.count == 1 && errors[0].hasSuffix(told), "\(errors)")
+            #expect(errors.count == 1 && errors[0].hasSuffix(expected), "\(errors)")
         }
     }
 
@@ -82,7 +82,7 @@ import Testing
         #expect(errors.count == 1 && errors[0].contains("look the pool up in a map"), "\(errors)")
     }
 
-    @Test func aValueThatNamesNoPoolIsToldOf() throws {
+    @Test func aValueThatNamesNoPoolWarns() throws {
         var warnings: [String] = []
         let map = #"maps: {pool: {key: "${host}", exact: {a: api, b: apo, c: ""}, default: "${host}"}}"#
         _ = try Configuration.load(

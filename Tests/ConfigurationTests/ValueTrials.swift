@@ -27,7 +27,7 @@ import Testing
             }
             return Int(exactly: sum)
         }
-        try await tryInputs(1_500) { maker in
+        try await checkProperty(1_500) { maker in
             let text = maker.text(of: Self.numbers + units.keys.sorted() + ["S", "1m30s", "us"], below: 6)
             let duration = Quantity.duration(text)
             try #require(duration == reference(text).map { Duration.milliseconds($0) }, "\(text.debugDescription)")
@@ -47,7 +47,7 @@ import Testing
             else { return nil }
             return Int(exactly: Int128(number) * Int128(unit))
         }
-        try await tryInputs(1_500) { maker in
+        try await checkProperty(1_500) { maker in
             let text =
                 maker.text(of: Self.numbers, below: 3)
                 + maker.text(of: ["B", "KiB", "Mi", "GIB", "KB", "M", " ", "bytes"], below: 3)
@@ -71,7 +71,7 @@ import Testing
     }
 
     @Test func anAddressIsReadAsTheSystemReadsIt() async throws {
-        try await tryInputs(2_000) { maker in
+        try await checkProperty(2_000) { maker in
             let text = maker.mutated(maker.element(Self.addresses), changes: 3, pieces: Self.addressPieces)
             let literal = ScopedAddress(text)
             // The system accepts only zones of existing interfaces.
@@ -81,8 +81,8 @@ import Testing
         }
     }
 
-    @Test func aNetworkHasNothingBehindItsPrefix() async throws {
-        try await tryInputs(1_500) { maker in
+    @Test func aNetworkHasNoHostBits() async throws {
+        try await checkProperty(1_500) { maker in
             let address = maker.mutated(maker.element(Self.addresses), changes: 1, pieces: Self.addressPieces)
             let prefix = maker.text(of: ["0", "-", "8", "1", "32", "33", "64", "128", "129", "x", " "], below: 3)
             let report = ValidationReport(file: "apus.yaml")
@@ -101,14 +101,14 @@ import Testing
         }
     }
 
-    @Test func anEndpointIsReadAsItIsShown() async throws {
+    @Test func endpointsRoundTrip() async throws {
         let samples = [
             "10.0.0.1:80", "[::1]:8080", "a.example:443", "unix:/run/a.sock", "[fe80::1%eth0]:1", "0.0.0.0:0",
         ]
         let pieces = [":", "[", "]", "/", ".", "%", "unix:", "http://", " ", ",", "*", "65536", "0", "-", "é", "\n"]
         let uses = [Endpoint.Purpose.listening, .connecting, .gossip, .advertising, .joining]
         var taken = 0
-        try await tryInputs(3_000) { maker in
+        try await checkProperty(3_000) { maker in
             let text = maker.mutated(maker.element(samples), changes: 2, pieces: pieces)
             let use = maker.element(uses)
             guard let endpoint = try? Endpoint(text, for: use) else { return }
@@ -123,13 +123,13 @@ import Testing
         #expect(taken > 100, "there are good ones")
     }
 
-    @Test func aTemplateHasWhatWasPutIntoIt() async throws {
+    @Test func templatesRoundTrip() async throws {
         let values: [(String, Template.Variable)] = [
             ("client_ip", .clientAddress), ("path", .path), ("header:X-A", .header("x-a")),
             ("cookie:Id", .cookie("Id")), ("7", .group(7)),
             ("query:a b", .parameter("a b")),
         ]
-        try await tryInputs(2_000) { maker in
+        try await checkProperty(2_000) { maker in
             var (text, parts, literal) = ("", [Template.Part](), "")
             for _ in 0..<maker.below(8) {
                 if maker.chance(50) {
@@ -150,11 +150,11 @@ import Testing
         }
     }
 
-    @Test func theWholeFormOfAnExpressionMatchesWhatItFinds() async throws {
+    @Test func theFullMatchRegexIsEquivalentToTheSearch() async throws {
         let pieces = ["^", "$", "a", "b", ".", ".*", "|", "(a|b)", "[a$|]", #"\$"#, #"\.*"#, "a*", "b?"]
-        try await tryInputs(200) { maker in
+        try await checkProperty(200) { maker in
             let expression = maker.text(of: pieces, below: 5)
-            guard let whole = PatternConversion.wholeForm(of: expression), let searched = try? Regex(expression) else { return }
+            guard let whole = PatternConversion.fullMatchForm(of: expression), let searched = try? Regex(expression) else { return }
             let matched = try Regex(whole)
             for _ in 0..<5 {
                 let text = maker.text(of: ["a", "b", "$", ".", "|", "c"], below: 5)

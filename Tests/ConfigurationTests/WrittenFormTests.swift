@@ -14,7 +14,7 @@ import Testing
     }
 
     @Test(arguments: ["", "5", "1.5s", "5x", "30s1m", "5s5s", "5s5", "m", "-5s", "1m-5s", "99999999999999999h1m"])
-    func noDurations(_ written: String) {
+    func invalidDurations(_ written: String) {
         #expect(Quantity.duration(written) == nil)
     }
 
@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test(arguments: ["", "64", "64k", "64KB", "64M", "1.5MiB", "64KiB1B", "i", "64i"])
-    func noSizes(_ written: String) {
+    func invalidSizes(_ written: String) {
         #expect(Quantity.size(written) == nil)
     }
 
@@ -35,7 +35,7 @@ import Testing
         ("true", true), ("True", true), ("yes", true), ("on", true), ("ON", true), (#""true""#, true), ("false", false),
         ("no", false), ("off", false), ("FALSE", false),
     ])
-    func truthValues(_ written: String, _ truth: Bool) throws {
+    func booleans(_ written: String, _ truth: Bool) throws {
         #expect(try load(Sample.pool("critical: \(written)")).pools[0].critical == truth)
         let sticky = try load(Sample.pool("sticky: {cookie: {secure: \(written)}}")).pools[0].sticky
         guard case .cookie(let cookie)? = sticky?.kind else {
@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(arguments: ["off", #""off""#, "no", "false", "Off"])
-    func whatIsOff(_ written: String) throws {
+    func spellingsOfOff(_ written: String) throws {
         #expect(try load(Sample.root("admin: \(written)")).admin == nil)
         let pool = try load(
             Sample.pool("passive_health: \(written)", "panic_threshold: \(written)", "retries: \(written)")
@@ -102,7 +102,7 @@ import Testing
         )
     }
 
-    @Test func aSectionWithoutContentIsToldWithARemedy() {
+    @Test func aSectionWithoutContentIsReportedWithARemedy() {
         let yaml = "listeners:\n  web: {address: 0.0.0.0:80, pool: api}\npools:\napi:\n  backends: [10.0.0.1:80]\n"
         #expect(
             failures(of: yaml) == [

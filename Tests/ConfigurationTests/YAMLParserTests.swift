@@ -4,7 +4,7 @@ import Testing
 
 /// The events that the libyaml wrapper produces.
 @Suite struct YAMLParserTests {
-    @Test func aDocumentsEventsComeWithTheirPlaces() throws {
+    @Test func eventsHaveLocations() throws {
         let yaml = """
             # a comment
             plain: 010
@@ -36,14 +36,14 @@ import Testing
         )
     }
 
-    @Test func theEndIsToldAgainAndAgain() throws {
+    @Test func streamEndRepeats() throws {
         var parser = try YAMLParser("")
         var kinds: [String] = []
         for _ in 0..<4 { kinds.append(String(describing: try parser.next().kind)) }
         #expect(kinds == ["streamStart", "streamEnd", "streamEnd", "streamEnd"])
     }
 
-    @Test func anErrorHasItsPlaceAndItsContextAndIsToldAgain() throws {
+    @Test func anErrorHasLocationAndContextAndRepeats() throws {
         var parser = try YAMLParser("a:\n  - [b\n")
         var errors: [YAMLError] = []
         for _ in 0..<20 {
@@ -78,31 +78,31 @@ import Testing
         var events: [String] = []
         while events.last?.hasSuffix("end of stream") != true {
             let event = try parser.next()
-            events.append("\(event.location.line):\(event.location.column) \(event.kind.told)")
+            events.append("\(event.location.line):\(event.location.column) \(event.kind.summary)")
         }
         return events
     }
 }
 
 extension YAMLEvent.Kind {
-    fileprivate var told: String {
+    fileprivate var summary: String {
         switch self {
         case .streamStart: "stream"
         case .streamEnd: "end of stream"
         case .documentStart: "document"
         case .documentEnd: "end of document"
         case .alias(let name): "*\(name)"
-        case .scalar(let text, let isPlain, let properties): "\(properties.told)\(isPlain ? "plain" : "quoted") \(text)"
-        case .sequenceStart(let properties): "\(properties.told)sequence"
+        case .scalar(let text, let isPlain, let properties): "\(properties.summary)\(isPlain ? "plain" : "quoted") \(text)"
+        case .sequenceStart(let properties): "\(properties.summary)sequence"
         case .sequenceEnd: "end of sequence"
-        case .mappingStart(let properties): "\(properties.told)mapping"
+        case .mappingStart(let properties): "\(properties.summary)mapping"
         case .mappingEnd: "end of mapping"
         }
     }
 }
 
 extension YAMLEvent.Properties {
-    fileprivate var told: String {
+    fileprivate var summary: String {
         [anchor.map { "&\($0) " }, tag.map { "\($0) " }].compactMap(\.self).joined()
     }
 }

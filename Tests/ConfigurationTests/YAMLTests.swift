@@ -4,11 +4,11 @@ import Testing
 
 @Suite struct YAMLTests {
     @Test(arguments: syntax)
-    func whatIsNoYAMLIsToldWithARemedy(_ fault: ErrorCase) {
-        #expect(failures(of: fault.yaml) == [fault.error])
+    func syntaxErrorsIncludeARemedy(_ errorCase: ErrorCase) {
+        #expect(failures(of: errorCase.yaml) == [errorCase.error])
     }
 
-    @Test func aByteThatIsNotUTF8IsTold() {
+    @Test func aByteThatIsNotUTF8IsReported() {
         var bytes = Array("node:\n  name: é".utf8)
         bytes.append(0xFF)
         do throws(ConfigurationErrors) {
@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    @Test func aFileOverTheSizeLimitIsTold() {
+    @Test func aFileOverTheSizeLimitIsReported() {
         let yaml = Sample.minimal + "#" + String(repeating: "x", count: Configuration.fileSizeLimit)
         #expect(
             failures(of: yaml) == [
@@ -28,7 +28,7 @@ import Testing
         )
     }
 
-    @Test func everyDuplicateKeyIsToldBesidesTheOtherErrors() {
+    @Test func everyDuplicateKeyIsReportedBesidesTheOtherErrors() {
         let yaml = """
             pools:
               api:
@@ -63,7 +63,7 @@ import Testing
         )
     }
 
-    @Test func aKeyThatAppearsThriceIsToldTwice() {
+    @Test func aKeyThatAppearsThriceIsReportedTwice() {
         let yaml = Sample.root("drain: {}", "drain: {}", "drain: {}")
         #expect(
             failures(of: yaml) == [
@@ -73,12 +73,12 @@ import Testing
         )
     }
 
-    @Test func everyOneOfManyDuplicateKeysIsTold() {
+    @Test func everyOneOfManyDuplicateKeysIsReported() {
         let yaml = (0..<1_000).map { "key\($0): 1\n" }.joined()
         #expect(failures(of: yaml + yaml).count { $0.hasSuffix("; keep one") } == 1_000)
     }
 
-    @Test func tagsAreToldWhereTheyStand() {
+    @Test func tagsAreReportedAtTheirLocation() {
         let yaml = Sample.pools + "listeners:\n  web: {address: !!str 0.0.0.0:80, pool: !mine api}\n"
         #expect(
             failures(of: yaml) == [
@@ -87,7 +87,7 @@ import Testing
         )
     }
 
-    @Test func signsOfReferencesInTextAreNoReferences() throws {
+    @Test func starsInStringsAndCommentsAreNotAliases() throws {
         let hosts = (0..<8).map { "\"*.example\($0).com\"" }.joined(separator: ", ")
         let yaml = Sample.routes("# a && b, *b *b *b *b *b *b", "- {match: {host: [\(hosts)]}, pool: api}")
         #expect(try load(yaml).listeners.count == 1)

@@ -22,11 +22,11 @@ struct BackendListCommandTests {
     ) async throws -> (given: [BackendListCommand], answers: [Result<BackendListResponse, AdminClientError>]) {
         let given = Mutex<[BackendListCommand]>([])
         var sources = Fixtures.sources()
-        sources.list = { command in
+        sources.changeBackendList = { command in
             given.withLock { $0.append(command) }
             return outcome
         }
-        let answers = try await ServerHarness.withSocketPath { path in
+        let responses = try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path), sources)) { endpoint in
                 try await ServerHarness.blocking {
                     commands.map { command in
@@ -35,17 +35,17 @@ struct BackendListCommandTests {
                 }
             }
         }
-        return (given.withLock { $0 }, answers)
+        return (given.withLock { $0 }, responses)
     }
 
     @Test("a command reaches the handler intact, and the response has the resulting override")
     func done() async throws {
-        let answer = BackendListResponse(
+        let response = BackendListResponse(
             pool: "web",
             address: "10.0.1.10:8000",
             addition: Self.addition,
-            notKept: "the disk is full",
-            earlierReleases: ["lb-2"]
+            persistenceError: "the disk is full",
+            outdatedMembers: ["lb-2"]
         )
         let commands = [
             BackendListCommand(pool: "web", backend: "10.0.1.10:8000", change: .add(weight: nil)),
@@ -53,23 +53,23 @@ struct BackendListCommandTests {
             BackendListCommand(pool: "web", backend: "unix:/run/a b%.sock", change: .remove),
             BackendListCommand(pool: "web", backend: "[::1]:80", change: .remove, expires: .seconds(3_600)),
         ]
-        let (given, answers) = try await send(.done(answer), commands)
+        let (given, responses) = try await send(.done(response), commands)
         #expect(given == commands)
-        #expect(try answers.map { try $0.get() } == [answer, answer, answer, answer])
+        #expect(try responses.map { try $0.get() } == [response, response, response, response])
     }
 
     @Test(
         "each rejected outcome maps to its HTTP status",
         arguments: [
-            (.bad("no address"), 400), (.missing("no pool"), 404), (.conflict("configured"), 409),
+            (.invalid("no address"), 400), (.notFound("no pool"), 404), (.conflict("configured"), 409),
             (.unavailable("ending"), 503),
         ] as [(BackendListOutcome, Int)]
     )
     func refused(outcome: BackendListOutcome, status: Int) async throws {
         let command = BackendListCommand(pool: "web", backend: "a:1", change: .remove)
-        let answer = try await send(outcome, [command]).answers[0]
-        guard case .failure(.refused(let given, let message)) = answer else {
-            Issue.record("\(answer)")
+        let response = try await send(outcome, [command]).answers[0]
+        guard case .failure(.rejected(let given, let message)) = response else {
+            Issue.record("\(response)")
             return
         }
         #expect(given == status && "\(outcome)".contains(message))
@@ -82,15 +82,15 @@ struct BackendListCommandTests {
         (removed.change, removed.weight, removed.expiresSeconds) = (.removed, nil, nil)
         let additions = [Self.addition, removed]
         sources.additions = { additions }
-        let answer = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, sources)) { endpoint in
+        let response = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, sources)) { endpoint in
             try await ServerHarness.blocking {
                 let client = AdminClient(of: endpoint)
                 return (try client.additions(), String(decoding: try client.get("/v1/additions"), as: UTF8.self))
             }
         }
-        #expect(answer.0 == additions)
+        #expect(response.0 == additions)
         #expect(
-            answer.1
+            response.1
                 == #"{"additions":[{"address":"10.0.1.10:8000","change":"added","expires_seconds":90.5,"#
                 + #""origin":"lb-1","pool":"web","weight":2},{"address":"10.0.1.10:8000","change":"removed","#
                 + #""expires_seconds":null,"origin":"lb-1","pool":"web","weight":null}]}"# + "\n"

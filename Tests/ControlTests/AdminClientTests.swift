@@ -35,7 +35,7 @@ struct AdminClientTests {
     @Test("a rejected request carries the node's error message")
     func refused() async throws {
         let error = try await ServerHarness.with(ServerHarness.health()) { await failure(of: $0) }
-        #expect(error == .refused(status: 404, message: "no such path: /v1/status"))
+        #expect(error == .rejected(status: 404, message: "no such path: /v1/status"))
     }
 
     @Test(
@@ -49,7 +49,7 @@ struct AdminClientTests {
             ("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc", "unexpected JSON structure"),
         ]
     )
-    func invalidAnswer(bytes: String, reason: String) async throws {
+    func invalidResponse(bytes: String, reason: String) async throws {
         let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -61,7 +61,7 @@ struct AdminClientTests {
         let endpoint = Endpoint.ip("127.0.0.1", port: server.localAddress?.port ?? 0)
         let error = await failure(of: endpoint)
         try await server.close()
-        #expect(error == .invalidAnswer(address: endpoint.text, reason: reason))
+        #expect(error == .invalidResponse(address: endpoint.text, reason: reason))
     }
 
     private func failure(of endpoint: Endpoint) async -> AdminClientError? {
@@ -79,15 +79,15 @@ private final class FixedResponseHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    private let answer: String
+    private let response: String
 
-    init(_ answer: String) {
-        self.answer = answer
+    init(_ response: String) {
+        self.response = response
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let channel = context.channel
-        context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: answer))).whenComplete { _ in
+        context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: response))).whenComplete { _ in
             channel.close(promise: nil)
         }
     }

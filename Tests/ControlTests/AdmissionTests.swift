@@ -25,7 +25,7 @@ struct AdminAccessPolicyTests {
     }
 
     private static let token = "0123456789abcdef"
-    private static let report = ConnectivityReport(members: [], passing: 0, faults: [])
+    private static let report = ConnectivityReport(members: [], passing: 0, failedPaths: [])
 
     /// Sends a request with the given header lines, including `Host`, and expects a status.
     private func expect(
@@ -38,8 +38,8 @@ struct AdminAccessPolicyTests {
         let type = request.method == "GET" ? [] : ["Content-Type: application/json"]
         let length = ["Content-Length: \(request.body.utf8.count)", "Connection: close", "", request.body]
         let lines = ["\(request.method) \(request.path) HTTP/1.1"] + fields + type + length
-        let answer = try await ServerHarness.exchange(lines.joined(separator: "\r\n"), with: endpoint)
-        let found = answer.split(separator: " ").dropFirst().first
+        let response = try await ServerHarness.exchange(lines.joined(separator: "\r\n"), with: endpoint)
+        let found = response.split(separator: " ").dropFirst().first
         #expect(found == "\(status)", "\(request.method) \(request.path) \(fields)", sourceLocation: sourceLocation)
     }
 
@@ -156,32 +156,32 @@ struct AdminAccessPolicyTests {
                     let client = AdminClient(of: endpoint, token: Self.token)
                     let (status, report) = (try client.status(), try client.checkMembers().report)
                     #expect(status == Fixtures.status && report == Self.report)
-                    let refusal = AdminClientError.refused(
+                    let rejection = AdminClientError.rejected(
                         status: 401,
                         message: "a token from this node's admin.token_file is required; pass it with --token-file"
                     )
-                    #expect(throws: refusal) { try AdminClient(of: endpoint).status() }
+                    #expect(throws: rejection) { try AdminClient(of: endpoint).status() }
                 }
-                let answer = try await ServerHarness.exchange(
+                let response = try await ServerHarness.exchange(
                     "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n",
                     with: endpoint
                 )
-                #expect(answer.contains("\r\nWWW-Authenticate: Bearer realm=\"apus\"\r\n"))
+                #expect(response.contains("\r\nWWW-Authenticate: Bearer realm=\"apus\"\r\n"))
             }
         }
     }
 
     @Test("reloaded tokens take effect only when activated")
-    func readAnew() async throws {
+    func reloadTokens() async throws {
         try await withTokens("old") { tokens, path in
             try ServerHarness.write("new", to: path)
-            let use = try tokens.readAnew()
-            #expect(tokens.admit(["Bearer old"]) && !tokens.admit(["Bearer new"]))
+            let use = try tokens.prepareReload()
+            #expect(tokens.accepts(["Bearer old"]) && !tokens.accepts(["Bearer new"]))
             use()
-            #expect(tokens.admit(["Bearer new"]) && !tokens.admit(["Bearer old"]))
+            #expect(tokens.accepts(["Bearer new"]) && !tokens.accepts(["Bearer old"]))
             try ServerHarness.write("", to: path)
-            #expect(throws: TokenFile.LoadError.self) { _ = try tokens.readAnew() }
-            #expect(tokens.admit(["Bearer new"]))
+            #expect(throws: TokenFile.LoadError.self) { _ = try tokens.prepareReload() }
+            #expect(tokens.accepts(["Bearer new"]))
         }
     }
 

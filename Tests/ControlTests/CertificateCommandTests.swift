@@ -11,17 +11,17 @@ struct CertificateCommandTests {
             name: "*.a.example",
             issuer: "CN=E7",
             expiresSeconds: 86_400,
-            nextSeconds: 0,
+            renewalSeconds: 0,
             orderedBy: "lb-2",
             failures: 0,
             error: nil,
-            proof: "dns-01"
+            challengeType: "dns-01"
         ),
         CertificateReport(
             name: "b.example",
             issuer: nil,
             expiresSeconds: nil,
-            nextSeconds: 60,
+            renewalSeconds: 60,
             orderedBy: nil,
             failures: 1,
             error: "no address"
@@ -35,7 +35,7 @@ struct CertificateCommandTests {
         sources.certificates = { Self.certificates }
         sources.renewCertificate = { name in
             asked.withLock { $0.append(name) }
-            return name == "b.example" ? .missing("no such name") : .done
+            return name == "b.example" ? .notFound("no such name") : .done
         }
         let (listed, status) = try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path), sources)) { endpoint in
@@ -46,7 +46,7 @@ struct CertificateCommandTests {
                     do {
                         try client.renewCertificate("b.example")
                         return (listed, nil)
-                    } catch AdminClientError.refused(let status, _) {
+                    } catch AdminClientError.rejected(let status, _) {
                         return (listed, status)
                     }
                 }

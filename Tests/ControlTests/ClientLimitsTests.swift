@@ -52,12 +52,12 @@ struct ClientLimitsTests {
             .text(text, type: "text/plain")
         }
         let request = "GET /long HTTP/1.1\r\nHost: a\r\n\r\n"
-        let code = try await self.sendUntilClosed("", request, count: 10_000, to: self.narrowServer([long]))
+        let code = try await self.sendUntilClosed("", request, count: 10_000, to: self.singleConnectionServer([long]))
         #expect(code == ECONNRESET || code == EPIPE)
     }
 
     @Test("further requests do not extend the write timeout")
-    func asksOn() throws {
+    func pipelinedRequestsDoNotExtendTimeout() throws {
         let channel = try self.connect(StalledWriteHandler())
         let request = ByteBuffer(string: "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
         try channel.writeInbound(request)
@@ -106,16 +106,16 @@ struct ClientLimitsTests {
     )
     func upgrade(connection: String) async throws {
         let request = "GET /livez HTTP/1.1\r\nHost: a\r\n\(connection)Upgrade: websocket\r\n\r\n"
-        let answer = try await ServerHarness.with(ServerHarness.health()) {
+        let response = try await ServerHarness.with(ServerHarness.health()) {
             try await ServerHarness.exchange(request, with: $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 200 "))
+        #expect(response.hasPrefix("HTTP/1.1 200 "))
         let code = try await self.sendUntilClosed(request, String(repeating: "x", count: 100), count: 1_000)
         #expect(code == ECONNRESET || code == EPIPE)
     }
 
     /// A server with a connection limit of one.
-    private func narrowServer(_ routes: [RouteTable.Entry]) -> ControlServer {
+    private func singleConnectionServer(_ routes: [RouteTable.Entry]) -> ControlServer {
         ControlServer(
             name: "test",
             endpoint: ServerHarness.loopback,
@@ -145,7 +145,7 @@ struct ClientLimitsTests {
     )
     func silent(said: String) async throws {
         let routes = ControlRoutes.health(Fixtures.sources(), isShared: false)
-        try await ServerHarness.with(narrowServer(routes)) { endpoint in
+        try await ServerHarness.with(singleConnectionServer(routes)) { endpoint in
             try await ServerHarness.blocking {
                 let first = try BlockingSocket(to: endpoint, timeout: .seconds(50))
                 try first.send(Array(said.utf8))
@@ -159,7 +159,7 @@ struct ClientLimitsTests {
     }
 
     @Test("a connection with a pending response is not evicted, and the new client waits")
-    func asking() async throws {
+    func pendingResponseIsNotEvicted() async throws {
         let (begun, begin) = AsyncStream.makeStream(of: Void.self)
         let (released, release) = AsyncStream.makeStream(of: Void.self)
         let isDone = Atomic(false)
@@ -172,7 +172,7 @@ struct ClientLimitsTests {
         let quick = RouteTable.Entry(method: .GET, path: .exactly("/quick"), use: .report) { _ in
             .text(isDone.load(ordering: .acquiring) ? "after" : "before", type: "text/plain")
         }
-        try await ServerHarness.with(narrowServer([slow, quick])) { endpoint in
+        try await ServerHarness.with(singleConnectionServer([slow, quick])) { endpoint in
             async let first = ServerHarness.exchange(
                 "GET /slow HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n",
                 with: endpoint
@@ -192,10 +192,10 @@ struct ClientLimitsTests {
     @Test("unused connections are evicted first, then those idle longest")
     func order() {
         var silent = IdleEvictionQueue<String>()
-        for id in ["a", "b", "c", "d", "e"] { silent.insert(id, hasAsked: false) }
+        for id in ["a", "b", "c", "d", "e"] { silent.insert(id, hasSentRequest: false) }
         for id in ["b", "a", "e"] {
             silent.remove(id)
-            silent.insert(id, hasAsked: true)
+            silent.insert(id, hasSentRequest: true)
         }
         silent.remove("e")
         var order: [String] = []
@@ -203,7 +203,7 @@ struct ClientLimitsTests {
         #expect(order == ["c", "d", "b", "a"])
         #expect(silent.isEmpty)
         // Many idle periods on one connection.
-        for _ in 0..<1_000 { silent.insert("a", hasAsked: true) }
+        for _ in 0..<1_000 { silent.insert("a", hasSentRequest: true) }
         let (first, second) = (silent.removeFirst(), silent.removeFirst())
         #expect(first == "a" && second == nil)
     }

@@ -24,7 +24,7 @@ struct CommandBodyTests {
     @Test("keep makes an override outlast service discovery")
     func kept() throws {
         let read = try CommandBody.command(Array(#"{"drain": true, "keep": true}"#.utf8), about: Self.path)
-        #expect(read == BackendCommand(pool: "a", backend: "b", change: .drain(true), isKept: true))
+        #expect(read == BackendCommand(pool: "a", backend: "b", change: .drain(true), survivesRemoval: true))
     }
 
     @Test(
@@ -93,7 +93,7 @@ struct CommandBodyTests {
             .init(pool: "a", backend: "b", change: .weight(7)), .init(pool: "a", backend: "b", change: .weight(nil)),
             .init(pool: "a", backend: "b", change: .drain(false)),
             .init(pool: "a", backend: "b", change: .drain(true), expires: .seconds(3_600)),
-            .init(pool: "a", backend: "b", change: .weight(0), isKept: true),
+            .init(pool: "a", backend: "b", change: .weight(0), survivesRemoval: true),
         ] as [BackendCommand]
     )
     func written(command: BackendCommand) throws {

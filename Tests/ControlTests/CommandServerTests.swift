@@ -50,10 +50,10 @@ struct CommandServerTests {
             BackendCommand(pool: "api", backend: "two", change: .drain(true), expires: .seconds(3_600)),
             BackendCommand(pool: "api", backend: "two", change: .drain(false)),
         ]
-        let answers = try await with(commands.sources()) { client in try sent.map { try client.send($0) } }
+        let responses = try await with(commands.sources()) { client in try sent.map { try client.send($0) } }
         #expect(commands.given == sent)
         #expect(
-            answers.map(\.backend)
+            responses.map(\.backend)
                 == [Fixtures.pools[0].backends[0], Fixtures.pools[0].backends[1], Fixtures.pools[0].backends[1]]
         )
         // Querying all pools would take seconds on a node with thousands of them.
@@ -63,11 +63,11 @@ struct CommandServerTests {
     @Test("a node can be drained and undrained")
     func node() async throws {
         let commands = Commands()
-        let answers = try await with(commands.sources()) { client in
+        let responses = try await with(commands.sources()) { client in
             [try client.setNodeDrain(true), try client.setNodeDrain(false)]
         }
         #expect(commands.drained == [true, false])
-        #expect(answers == [Fixtures.status, Fixtures.status])
+        #expect(responses == [Fixtures.status, Fixtures.status])
     }
 
     @Test("members are listed")
@@ -88,29 +88,29 @@ struct CommandServerTests {
 
     @Test("a failure to forget a member carries the reason")
     func notForgotten() async throws {
-        let refusal = try await with(Fixtures.sources(forgetMember: { _ in .conflict("it lives") })) { client in
+        let rejection = try await with(Fixtures.sources(forgetMember: { _ in .conflict("it lives") })) { client in
             failure { try client.forgetMember("lb-1") }
         }
-        #expect(refusal == .refused(status: 409, message: "it lives"))
+        #expect(rejection == .rejected(status: 409, message: "it lives"))
     }
 
     @Test("the connectivity check returns its report, or an error on a standalone node")
     func check() async throws {
         let report = ConnectivityReport(
-            members: [.init(name: "lb-1", address: "10.0.0.5:7946", answer: .older)],
+            members: [.init(name: "lb-1", address: "10.0.0.5:7946", response: .outdated)],
             passing: 2,
-            faults: [.init(from: "lb-1", to: "lb-2", udp: nil, tcp: false)]
+            failedPaths: [.init(from: "lb-1", to: "lb-2", udp: nil, tcp: false)]
         )
-        let answer = try await with(Fixtures.sources(checkMembers: { report })) { try $0.checkMembers() }
-        #expect(answer.report == report)
+        let response = try await with(Fixtures.sources(checkMembers: { report })) { try $0.checkMembers() }
+        #expect(response.report == report)
         #expect(
-            String(decoding: answer.json, as: UTF8.self)
+            String(decoding: response.json, as: UTF8.self)
                 == #"{"faults":[{"from":"lb-1","tcp":false,"to":"lb-2","udp":null}],"#
                 + #""members":[{"address":"10.0.0.5:7946","answer":"older","living":true,"name":"lb-1"}],"passing":2}"#
                 + "\n"
         )
-        let refusal = try await with(Fixtures.sources()) { client in failure { _ = try client.checkMembers() } }
-        #expect(refusal == .refused(status: 503, message: "this node is not currently in a cluster"))
+        let rejection = try await with(Fixtures.sources()) { client in failure { _ = try client.checkMembers() } }
+        #expect(rejection == .rejected(status: 503, message: "this node is not currently in a cluster"))
     }
 
     @Test("an override of a removed backend can be cleared")
@@ -120,8 +120,8 @@ struct CommandServerTests {
             BackendCommand(pool: "api", backend: "three", change: .weight(nil)),
             BackendCommand(pool: "web", backend: "one", change: .drain(false)),
         ]
-        let answers = try await with(commands.sources()) { client in try sent.map { try client.send($0) } }
-        #expect(commands.given == sent && answers.map(\.backend) == [nil, nil])
+        let responses = try await with(commands.sources()) { client in try sent.map { try client.send($0) } }
+        #expect(commands.given == sent && responses.map(\.backend) == [nil, nil])
     }
 
     @Test("an override that was not persisted succeeds, and the response has the reason")
@@ -129,13 +129,13 @@ struct CommandServerTests {
         let command = BackendCommand(pool: "api", backend: "one", change: .drain(true))
         let kept = try await with(Commands().sources()) { try $0.send(command) }
         #expect(kept == BackendCommandResponse(pool: "api", backend: Fixtures.pools[0].backends[0]))
-        let unkept = try await with(Commands().sources(.notKept("the disk is full"))) { try $0.send(command) }
-        #expect(unkept.notKept == "the disk is full" && unkept.backend == kept.backend)
-        let sources = Commands().sources(.notKept("the disk is full"))
-        let answer = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, sources)) {
+        let unkept = try await with(Commands().sources(.notPersisted("the disk is full"))) { try $0.send(command) }
+        #expect(unkept.persistenceError == "the disk is full" && unkept.backend == kept.backend)
+        let sources = Commands().sources(.notPersisted("the disk is full"))
+        let response = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, sources)) {
             try await put("/v1/pools/api/backends/one", #"{"drain": true}"#, $0)
         }
-        #expect(answer.contains(#""not_kept":"the disk is full""#))
+        #expect(response.contains(#""not_kept":"the disk is full""#))
     }
 
     @Test("an unknown pool or backend gets 404, and no command runs")
@@ -148,8 +148,8 @@ struct CommandServerTests {
         }
         #expect(
             failures == [
-                .refused(status: 404, message: #"no pool is named "web""#),
-                .refused(status: 404, message: #"no backend of the pool "api" is named "three""#),
+                .rejected(status: 404, message: #"no pool is named "web""#),
+                .rejected(status: 404, message: #"no backend of the pool "api" is named "three""#),
             ]
         )
         #expect(commands.given == [])
@@ -158,8 +158,8 @@ struct CommandServerTests {
     @Test(
         "each rejected outcome maps to its HTTP status",
         arguments: [
-            (.missing("gone"), 404, "gone"), (.conflict("the node is shutting down"), 409, "the node is shutting down"),
-            (.unavailable("too many"), 503, "too many"), (.noCommands, 503, "this node does not accept commands"),
+            (.notFound("gone"), 404, "gone"), (.conflict("the node is shutting down"), 409, "the node is shutting down"),
+            (.unavailable("too many"), 503, "too many"), (.unsupported, 503, "this node does not accept commands"),
         ] as [(CommandOutcome, Int, String)]
     )
     func outcomes(outcome: CommandOutcome, status: Int, message: String) async throws {
@@ -169,7 +169,7 @@ struct CommandServerTests {
                 failure { _ = try client.setNodeDrain(true) },
             ]
         }
-        let expected = AdminClientError.refused(status: status, message: message)
+        let expected = AdminClientError.rejected(status: status, message: message)
         #expect(failures == [expected, expected])
     }
 
@@ -179,16 +179,16 @@ struct CommandServerTests {
     )
     func wrongType(type: String) async throws {
         let commands = Commands()
-        let answers = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, commands.sources())) {
+        let responses = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, commands.sources())) {
             [
                 try await put("/v1/pools/api/backends/one", #"{"drain": true}"#, type: type, $0),
                 try await put("/v1/node", #"{"drain": true}"#, type: type, $0),
             ]
         }
-        for answer in answers {
-            #expect(answer.hasPrefix("HTTP/1.1 415 Unsupported Media Type\r\n"))
+        for response in responses {
+            #expect(response.hasPrefix("HTTP/1.1 415 Unsupported Media Type\r\n"))
             #expect(
-                answer.hasSuffix(#"{"error":{"message":"a command must have Content-Type: application/json"}}"# + "\n")
+                response.hasSuffix(#"{"error":{"message":"a command must have Content-Type: application/json"}}"# + "\n")
             )
         }
         #expect(commands.given.isEmpty && commands.drained.isEmpty)
@@ -196,35 +196,35 @@ struct CommandServerTests {
 
     @Test("Content-Type may have parameters", arguments: ["application/json; charset=utf-8", "Application/JSON;x=1"])
     func typeWithParameters(type: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) {
+        let response = try await ServerHarness.with(ServerHarness.admin()) {
             try await put("/v1/pools/api/backends/one", #"{"drain": true}"#, type: type, $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
-        #expect(answer.contains(#""pool":"api""#))
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        #expect(response.contains(#""pool":"api""#))
     }
 
     @Test("an invalid command gets 400 with the reason", arguments: ["/v1/pools/api/backends/one", "/v1/node"])
     func badBody(path: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, #"{"drain": 1}"#, $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"drain must be true or false"}}"# + "\n"))
+        let response = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, #"{"drain": 1}"#, $0) }
+        #expect(response.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
+        #expect(response.hasSuffix(#"{"error":{"message":"drain must be true or false"}}"# + "\n"))
     }
 
     @Test("a badly encoded path gets 400")
     func badPath() async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) {
+        let response = try await ServerHarness.with(ServerHarness.admin()) {
             try await put("/v1/pools/api/backends/%zz", #"{"drain": true}"#, $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
+        #expect(response.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
     }
 
     @Test("an oversized body gets 413", arguments: ["/v1/pools/api/backends/one", "/v1/node"])
     func largeBody(path: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) { endpoint in
+        let response = try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             let head = "PUT \(path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
             return try await ServerHarness.exchange(head + "Content-Length: 65537\r\n\r\n", with: endpoint)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 413 "))
+        #expect(response.hasPrefix("HTTP/1.1 413 "))
     }
 
     @Test(
@@ -235,35 +235,35 @@ struct CommandServerTests {
         ]
     )
     func otherMethods(path: String, allowed: String) async throws {
-        let answers = try await ServerHarness.with(ServerHarness.admin()) { endpoint in
-            var answers: [String] = []
+        let responses = try await ServerHarness.with(ServerHarness.admin()) { endpoint in
+            var responses: [String] = []
             for method in ["GET", "PATCH", "OPTIONS"] {
                 let request = "\(method) \(path) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-                answers.append(try await ServerHarness.exchange(request, with: endpoint))
+                responses.append(try await ServerHarness.exchange(request, with: endpoint))
             }
-            return answers
+            return responses
         }
-        for answer in answers {
-            #expect(answer.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
-            #expect(answer.lowercased().contains("\r\nallow: \(allowed)\r\n"))
+        for response in responses {
+            #expect(response.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
+            #expect(response.lowercased().contains("\r\nallow: \(allowed)\r\n"))
             // A CORS preflight must not be granted.
-            #expect(!answer.lowercased().contains("access-control-"))
+            #expect(!response.lowercased().contains("access-control-"))
         }
     }
 
     @Test("paths similar to command paths get 404", arguments: ["/v1/pools/api", "/v1/pools/api/backends/", "/v1/nodes"])
     func noSuchPath(path: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, "{}", $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"no such path: \#(path)"}}"# + "\n"))
+        let response = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, "{}", $0) }
+        #expect(response.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
+        #expect(response.hasSuffix(#"{"error":{"message":"no such path: \#(path)"}}"# + "\n"))
     }
 
     @Test("the health endpoint has no command routes")
     func health() async throws {
-        let answer = try await ServerHarness.with(ServerHarness.health()) {
+        let response = try await ServerHarness.with(ServerHarness.health()) {
             try await put("/v1/node", #"{"drain": true}"#, $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
+        #expect(response.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
     }
 
     /// Runs a client over a Unix socket, which accepts all commands.

@@ -14,7 +14,7 @@ struct CommandFuzzTests {
 
     @Test("names round-trip through paths, and any parsed path re-encodes consistently")
     func paths() async throws {
-        try await tryInputs(2_000) { maker in
+        try await checkProperty(2_000) { maker in
             let name = maker.text(of: Self.names, below: 4)
             let path = BackendPath(pool: maker.element(Self.names), backend: name.isEmpty ? "a" : name)
             try #require(try BackendPath(path.text) == path, "\(path)")
@@ -25,11 +25,11 @@ struct CommandFuzzTests {
                 changes: 2,
                 pieces: ["/", "%", "%2", "%2F", "%ff", "%C3%A4", "//", "backends"]
             )
-            do throws(CommandBody.Problem) {
+            do throws(CommandBody.ParseError) {
                 guard let read = try BackendPath(changed) else { return }
                 guard try BackendPath(read.text) == read else { throw CommandBody.ParseError(message: changed) }
             } catch {
-                try #require(error == AdminPathSegment.problem)
+                try #require(error == AdminPathSegment.decodingError)
             }
         }
     }
@@ -48,16 +48,16 @@ struct CommandFuzzTests {
     @Test("a body parses to a valid command that round-trips, or fails with an error")
     func bodies() async throws {
         var taken = 0
-        try await tryInputs(1_500) { maker in
+        try await checkProperty(1_500) { maker in
             var body = maker.element(Self.bodies)
             if maker.chance(70) { body = maker.mutated(body, changes: 2, pieces: Self.pieces) }
-            do throws(CommandBody.Problem) {
+            do throws(CommandBody.ParseError) {
                 let path = BackendPath(pool: "a", backend: "b")
                 let command = try CommandBody.command(Array(body.utf8), about: path)
                 taken += 1
                 var isGood = try CommandBody.command(Array(CommandBody.bytes(command).utf8), about: path) == command
                 if case .weight(let weight?) = command.change { isGood = isGood && (0...256).contains(weight) }
-                if command.change.isReset { isGood = isGood && command.expires == nil && !command.isKept }
+                if command.change.isReset { isGood = isGood && command.expires == nil && !command.survivesRemoval }
                 guard isGood else { throw CommandBody.ParseError(message: "") }
             } catch {
                 try #require(!error.message.isEmpty && error.message.count < 300, "\(body)")
@@ -82,7 +82,7 @@ struct CommandFuzzTests {
             "/v1/pools", "/livez", "http://a/v1/status?x", "*",
         ]
         let statuses: Set<UInt> = [200, 400, 404, 405, 409, 415, 422, 503]
-        try await tryInputs(1_000) { maker in
+        try await checkProperty(1_000) { maker in
             let method = maker.element([
                 HTTPMethod.GET, .HEAD, .PUT, .PUT, .PUT, .POST, .DELETE, .OPTIONS, .RAW(value: "X"),
             ])
@@ -115,13 +115,13 @@ struct CommandFuzzTests {
     }
 
     @Test("a response parses completely or not at all")
-    func answers() async throws {
-        let answer = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 13\r\n\r\n{\"live\":true}"
+    func responses() async throws {
+        let response = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 13\r\n\r\n{\"live\":true}"
         let pieces = [
             "\r\n", "\n", "0", "Content-Length: 5\r\n", "Transfer-Encoding: chunked\r\n", ":", " ", "HTTP/1.0",
         ]
-        try await tryInputs(2_000) { maker in
-            let bytes = Array(answer.utf8)
+        try await checkProperty(2_000) { maker in
+            let bytes = Array(response.utf8)
             let cut = Array(bytes[..<maker.below(bytes.count)])
             try #require(throws: AdminResponse.Failure.truncated) { try AdminResponse(cut) }
             let changed = maker.mutated(bytes, changes: 3, pieces: pieces)
@@ -132,7 +132,7 @@ struct CommandFuzzTests {
 
     @Test("/proc stat fields are parsed for any process name")
     func processes() async throws {
-        try await tryInputs(500) { maker in
+        try await checkProperty(500) { maker in
             let name = maker.text(of: ["a", ")", "(", " ", "1", "\n", ") S 1", "é"], below: 8)
             let numbers = (3...52).map { _ in UInt64(maker.below(1 << 40)) }
             let stat = ProcessStat(line: "7 (\(name)) \(numbers.map { "\($0)" }.joined(separator: " "))\n")

@@ -49,23 +49,23 @@ struct ControlHTTPConformanceTests {
 
     @Test("a response has exactly the expected headers")
     func fields() async throws {
-        let answer = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-        let head = answer.split(separator: "\r\n").dropLast()
+        let response = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+        let head = response.split(separator: "\r\n").dropLast()
         #expect(head.first == "HTTP/1.1 200 OK")
         let names = head.dropFirst().map { $0.prefix { $0 != ":" } }
         #expect(names == ["Content-Type", "Cache-Control", "Content-Length", "Date"])
-        #expect(answer.contains(/Date: [MTWFS][a-z]{2}, [0-9]{2} [A-Z][a-z]{2} [0-9]{4} [0-9:]{8} GMT/))
+        #expect(response.contains(/Date: [MTWFS][a-z]{2}, [0-9]{2} [A-Z][a-z]{2} [0-9]{4} [0-9:]{8} GMT/))
     }
 
     @Test("pipelined requests get responses in order, and none after the closing request")
     func pipelining() async throws {
-        let answers = try await ask(
+        let responses = try await ask(
             "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
                 + "PUT \(Self.path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
                 + "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\nGET /v1/pool HTTP/1.1\r\nHost: x\r\n\r\n"
                 + "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
         )
-        let bodies = try bodies(answers)
+        let bodies = try bodies(responses)
         #expect(bodies.count == 5)
         #expect(bodies.first == Self.live && bodies.last == Self.live)
         #expect(bodies[1] == #"{"error":{"message":"must have exactly one of weight and drain"}}"# + "\n")
@@ -75,12 +75,12 @@ struct ControlHTTPConformanceTests {
 
     @Test("HEAD responses have no body", arguments: ["/livez", "/nowhere", "/v1/node"])
     func head(path: String) async throws {
-        let answers = try await ask(
+        let responses = try await ask(
             "HEAD \(path) HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
         )
-        let second = try #require(answers.firstRange(of: "\r\n\r\n")).upperBound
-        #expect(answers[second...].hasPrefix("HTTP/1.1 200 OK\r\n"))
-        #expect(answers.hasSuffix(Self.live))
+        let second = try #require(responses.firstRange(of: "\r\n\r\n")).upperBound
+        #expect(responses[second...].hasPrefix("HTTP/1.1 200 OK\r\n"))
+        #expect(responses.hasSuffix(Self.live))
     }
 
     @Test(
@@ -107,7 +107,7 @@ struct ControlHTTPConformanceTests {
     @Test("a half-closed client still gets its response")
     func halfClosed() async throws {
         try await ServerHarness.withSocketPath { path in
-            let answers = try await ServerHarness.with(ServerHarness.admin(.unix(path))) { _ in
+            let responses = try await ServerHarness.with(ServerHarness.admin(.unix(path))) { _ in
                 try await ServerHarness.blocking {
                     let descriptor = socket(AF_UNIX, CInt(SOCK_STREAM.rawValue), 0)
                     defer { close(descriptor) }
@@ -116,29 +116,29 @@ struct ControlHTTPConformanceTests {
                     let requests = Array(String(repeating: "GET /v1/status HTTP/1.1\r\nHost: x\r\n\r\n", count: 3).utf8)
                     #expect(send(descriptor, requests, requests.count, 0) == requests.count)
                     shutdown(descriptor, CInt(SHUT_WR))
-                    var answers: [UInt8] = []
+                    var responses: [UInt8] = []
                     var chunk = [UInt8](repeating: 0, count: 4_096)
                     while case let count = recv(descriptor, &chunk, chunk.count, 0), count > 0 {
-                        answers += chunk[..<count]
+                        responses += chunk[..<count]
                     }
-                    return String(decoding: answers, as: UTF8.self)
+                    return String(decoding: responses, as: UTF8.self)
                 }
             }
-            #expect(try bodies(answers).count == 3)
+            #expect(try bodies(responses).count == 3)
         }
     }
 
     @Test("a chunked body is reassembled")
     func chunks() async throws {
         let commands = Commands()
-        let answer = try await ServerHarness.with(commands.admin) {
+        let response = try await ServerHarness.with(commands.admin) {
             try await ServerHarness.exchange(
                 "PUT \(Self.path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n"
                     + "Connection: close\r\n\r\n9;x=1\r\n{\"weight\"\r\n5\r\n : 3}\r\n0\r\nX-Trailer: 1\r\n\r\n",
                 with: $0
             )
         }
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
         #expect(commands.all == [BackendCommand(pool: "api", backend: "one", change: .weight(3))])
     }
 
@@ -146,16 +146,16 @@ struct ControlHTTPConformanceTests {
     func largeChunks() async throws {
         let commands = Commands()
         let chunk = "8000\r\n\(String(repeating: " ", count: 32_768))\r\n"
-        let answer = try await ServerHarness.with(commands.admin) {
+        let response = try await ServerHarness.with(commands.admin) {
             try await ServerHarness.exchange(
                 "PUT \(Self.path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n"
                     + chunk + chunk + "b\r\n{\"weight\":3\r\n1\r\n}\r\n0\r\n\r\n",
                 with: $0
             )
         }
-        #expect(answer.hasPrefix("HTTP/1.1 413 "))
-        #expect(answer.contains("\r\nConnection: close\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"the request body exceeds 65536 bytes"}}"# + "\n"))
+        #expect(response.hasPrefix("HTTP/1.1 413 "))
+        #expect(response.contains("\r\nConnection: close\r\n"))
+        #expect(response.hasSuffix(#"{"error":{"message":"the request body exceeds 65536 bytes"}}"# + "\n"))
         #expect(commands.all.isEmpty)
     }
 
@@ -168,10 +168,10 @@ struct ControlHTTPConformanceTests {
                 let socket = try BlockingSocket(to: endpoint, timeout: .seconds(20))
                 let interim = try ServerHarness.ask(socket, "\(head)Content-Length: 14\r\n\r\n")
                 #expect(interim == "HTTP/1.1 100 Continue\r\n\r\n")
-                let answer = try ServerHarness.ask(socket, #"{"drain":true}"#)
-                #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
-                let refusal = try ServerHarness.ask(socket, "\(head)Content-Length: 65537\r\n\r\n")
-                #expect(refusal.hasPrefix("HTTP/1.1 413 "))
+                let response = try ServerHarness.ask(socket, #"{"drain":true}"#)
+                #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
+                let rejection = try ServerHarness.ask(socket, "\(head)Content-Length: 65537\r\n\r\n")
+                #expect(rejection.hasPrefix("HTTP/1.1 413 "))
             }
         }
         #expect(commands.all == [BackendCommand(pool: "api", backend: "one", change: .drain(true))])
@@ -195,8 +195,8 @@ struct ControlHTTPConformanceTests {
         arguments: ["/livez?verbose", "/livez/", "//livez", "http://x/livez", "http://x:1/livez?a=/b"]
     )
     func paths(target: String) async throws {
-        let answer = try await ask("GET \(target) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        let response = try await ask("GET \(target) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
     }
 
     @Test(
@@ -208,15 +208,15 @@ struct ControlHTTPConformanceTests {
         ]
     )
     func noHTTP(text: String) async throws {
-        let refusal = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
-        #expect(try await ask(text) == refusal)
-        let answers = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n" + text)
-        #expect(answers.hasPrefix("HTTP/1.1 200 OK\r\n"))
-        #expect(answers.hasSuffix(Self.live + refusal))
+        let rejection = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+        #expect(try await ask(text) == rejection)
+        let responses = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n" + text)
+        #expect(responses.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        #expect(responses.hasSuffix(Self.live + rejection))
     }
 
     @Test("an in-flight response completes during shutdown")
-    func answersWhileEnding() async throws {
+    func responsesWhileEnding() async throws {
         let begun = AsyncStream<Void>.makeStream()
         let ended = AsyncStream<Void>.makeStream()
         var sources = Fixtures.sources()

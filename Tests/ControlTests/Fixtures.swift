@@ -28,8 +28,8 @@ enum Fixtures {
         var (one, two, pool) = (BackendReport(), BackendReport(), PoolReport())
         (one.name, one.address, one.state) = ("one", "10.0.1.10:8000", .up)
         (one.weight, one.configuredWeight) = (5, 2)
-        one.weightDecision = .init(value: 5, origin: "lb-2", expiresSeconds: 90.5)
-        one.drainDecision = .init(value: false, origin: "lb-1")
+        one.weightOverride = .init(value: 5, origin: "lb-2", expiresSeconds: 90.5)
+        one.drainOverride = .init(value: false, origin: "lb-1")
         one.inFlight = .init(local: 4, cluster: 9)
         (one.counts.requests, one.counts.failures) = (100, 1)
         (two.name, two.address, two.zone, two.state) = ("two", "unix:/run/two.sock", "a", .unchecked)
@@ -51,7 +51,7 @@ enum Fixtures {
             requestsPerSecond: 12.5,
             ageSeconds: 0,
             protocolNumber: 2,
-            isOwn: true
+            isLocal: true
         ),
         MemberReport(
             name: "lb-2-1",
@@ -95,7 +95,7 @@ enum Fixtures {
             reload: reload,
             metrics: { [.init(name: "apus_x", help: "X.", kind: .gauge, samples: [.init(.integer(1))])] },
             readiness: { readiness },
-            hostReadiness: { HostReadinessReport(instance: "lb-1", own: readiness, siblings: siblings) },
+            hostReadiness: { HostReadinessReport(instance: "lb-1", local: readiness, siblings: siblings) },
             live: { live }
         )
     }

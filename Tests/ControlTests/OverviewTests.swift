@@ -21,9 +21,9 @@ struct ClusterOverviewTests {
         sources.overview = { question in
             guard question.member != "nobody" else { return nil }
             var overview = ClusterOverview()
-            (overview.node, overview.members, overview.silent) = ("lb-1", Fixtures.members, ["lb-2-1"])
+            (overview.node, overview.members, overview.unresponsive) = ("lb-1", Fixtures.members, ["lb-2-1"])
             overview.report = Self.report
-            overview.report.pools[0].areBackendsLeftOut = question.pools?.contains("api") == false
+            overview.report.pools[0].omitsBackends = question.pools?.contains("api") == false
             return overview
         }
         return sources
@@ -53,24 +53,24 @@ struct ClusterOverviewTests {
         ]
     )
     func files(path: String, type: String) async throws {
-        let answer = try await get(path)
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\nContent-Type: \(type)"))
+        let response = try await get(path)
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\nContent-Type: \(type)"))
         #expect(
-            answer.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self';")
+            response.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self';")
         )
-        #expect(answer.contains("frame-ancestors 'none'") && answer.contains("\r\nX-Frame-Options: DENY\r\n"))
+        #expect(response.contains("frame-ancestors 'none'") && response.contains("\r\nX-Frame-Options: DENY\r\n"))
     }
 
     @Test("traffic is reported as rates, for all pools or selected ones")
     func numbers() async throws {
-        let answer = try await get("/v1/cluster")
+        let response = try await get("/v1/cluster")
         for text in [
             #""name":"one""#, #""reason":"connection refused""#, #""requests_per_second":1.5"#,
             #""failures_per_second":0.1"#,
             #""in_flight":2"#, #""p50_seconds":0.00075"#, #""silent":["lb-2-1"]"#, #""states":{"down":1}"#,
             #""node":"lb-1""#,
-        ] { #expect(answer.contains(text), "\(text)") }
-        #expect(!answer.contains("commands_refused"))
+        ] { #expect(response.contains(text), "\(text)") }
+        #expect(!response.contains("commands_refused"))
         let brief = try await get("/v1/cluster?pool=")
         #expect(!brief.contains(#""name":"one""#) && brief.contains(#""states":{"down":1}"#))
         // Failing backends are listed even when the backends are omitted.
@@ -98,7 +98,7 @@ struct ClusterOverviewTests {
                     failuresPerSecond: 0.1,
                     inFlight: 2,
                     median: 0.00075,
-                    slowest: 0.000995
+                    p99: 0.000995
                 )
         )
     }
@@ -140,8 +140,8 @@ struct ClusterOverviewTests {
 
     @Test("cross-origin event streams are rejected")
     func foreignEvents() async throws {
-        let answer = try await get("/v1/cluster/events", "Sec-Fetch-Site: cross-site\r\n")
-        #expect(answer.hasPrefix("HTTP/1.1 403 "))
+        let response = try await get("/v1/cluster/events", "Sec-Fetch-Site: cross-site\r\n")
+        #expect(response.hasPrefix("HTTP/1.1 403 "))
     }
 }
 
@@ -167,20 +167,20 @@ struct DashboardProxyTests {
                         with: place
                     )
                 }
-                let folder = String(parts[1].prefix { $0 != "?" })
-                #expect(try await ask(folder).hasPrefix("HTTP/1.1 403 "))
+                let directory = String(parts[1].prefix { $0 != "?" })
+                #expect(try await ask(directory).hasPrefix("HTTP/1.1 403 "))
                 let welcome = try await ask(parts[1])
                 let cookie = try #require(welcome.firstMatch(of: /Set-Cookie: (apus=[0-9a-f]+);/)).1
                 let known = "Cookie: \(cookie)\r\n"
-                #expect(try await ask(folder, "GET", known).contains("<title>Apus</title>"))
-                #expect(try await ask(folder + "metrics", "GET", known).hasPrefix("HTTP/1.1 404 "))
+                #expect(try await ask(directory, "GET", known).contains("<title>Apus</title>"))
+                #expect(try await ask(directory + "metrics", "GET", known).hasPrefix("HTTP/1.1 404 "))
                 let body = "Content-Type: application/json\r\nContent-Length: 14\r\nOrigin: http://\(parts[0])\r\n"
-                let answer = try await ServerHarness.exchange(
-                    "PUT /\(folder)v1/pools/api/backends/one HTTP/1.1\r\nHost: \(parts[0])\r\n\(known)\(body)"
+                let response = try await ServerHarness.exchange(
+                    "PUT /\(directory)v1/pools/api/backends/one HTTP/1.1\r\nHost: \(parts[0])\r\n\(known)\(body)"
                         + "Connection: close\r\n\r\n{\"drain\":true}",
                     with: place
                 )
-                #expect(answer.hasPrefix("HTTP/1.1 200 ") && answer.contains(#""pool":"api""#))
+                #expect(response.hasPrefix("HTTP/1.1 200 ") && response.contains(#""pool":"api""#))
                 await relay.stop()
                 try await serving
             }

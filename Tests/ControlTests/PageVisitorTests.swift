@@ -15,25 +15,25 @@ struct DashboardSessionTests {
         _ fields: (String, String)...
     ) -> DashboardSession.Verdict {
         let headers = HTTPHeaders([("Host", host)] + fields)
-        return visitor.decide(
+        return visitor.authorize(
             ControlRequest(HTTPRequestHead(version: .http1_1, method: method, uri: uri, headers: headers))
         )
     }
 
     private func isRefused(_ decision: DashboardSession.Verdict) -> Bool {
-        if case .refuse = decision { true } else { false }
+        if case .reject = decision { true } else { false }
     }
 
     @Test("the link works once, and the cookie for the whole session")
     func link() {
-        var visitor = DashboardSession(folder: "folder", key: "key", secret: "secret")
+        var visitor = DashboardSession(pathPrefix: "folder", key: "key", secret: "secret")
         #expect(isRefused(decide(&visitor, "/folder/?key=no")))
         #expect(isRefused(decide(&visitor, "/folder/")))
-        #expect(decide(&visitor, "/folder/?key=key") == .welcome)
+        #expect(decide(&visitor, "/folder/?key=key") == .startSession)
         #expect(isRefused(decide(&visitor, "/folder/?key=key")))
-        #expect(decide(&visitor, "/folder/?key=key", cookie) == .welcome)
-        #expect(decide(&visitor, "/folder/", cookie) == .pass(path: "/"))
-        #expect(decide(&visitor, "/folder/v1/cluster?pool=", cookie) == .pass(path: "/v1/cluster"))
+        #expect(decide(&visitor, "/folder/?key=key", cookie) == .startSession)
+        #expect(decide(&visitor, "/folder/", cookie) == .forward(path: "/"))
+        #expect(decide(&visitor, "/folder/v1/cluster?pool=", cookie) == .forward(path: "/v1/cluster"))
         #expect(isRefused(decide(&visitor, "/folder/", ("Cookie", "apus=secre"))))
         #expect(visitor.cookie == "apus=secret; Path=/folder/; HttpOnly; SameSite=Strict")
     }
@@ -47,13 +47,13 @@ struct DashboardSessionTests {
         ]
     )
     func place(uri: String, host: String) {
-        var visitor = DashboardSession(folder: "folder", key: "key", secret: "secret")
+        var visitor = DashboardSession(pathPrefix: "folder", key: "key", secret: "secret")
         #expect(isRefused(decide(&visitor, uri, host: host, cookie)))
     }
 
     @Test("cross-origin reads and commands are rejected")
     func site() {
-        var visitor = DashboardSession(folder: "folder", key: "key", secret: "secret")
+        var visitor = DashboardSession(pathPrefix: "folder", key: "key", secret: "secret")
         let path = "/folder/v1/pools/web/backends/one"
         #expect(isRefused(decide(&visitor, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "cross-site"))))
         #expect(isRefused(decide(&visitor, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "same-site"))))
@@ -68,7 +68,7 @@ struct DashboardSessionTests {
             ("Origin", "http://127.0.0.1:9900"),
             ("Sec-Fetch-Site", "same-origin")
         )
-        #expect(own == .pass(path: "/v1/pools/web/backends/one"))
+        #expect(own == .forward(path: "/v1/pools/web/backends/one"))
     }
 
     @Test("each session has different secrets")

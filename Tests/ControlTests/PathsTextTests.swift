@@ -12,23 +12,23 @@ struct ConnectivityFormattingTests {
         var members = names.enumerated().map { ConnectivityReport.Member(name: $1, address: "10.0.0.\($0 + 1):7946") }
         change(&members)
         let ways = names.count * (names.count - 1)
-        return ConnectivityReport(members: members, passing: ways - faults.count, faults: faults)
+        return ConnectivityReport(members: members, passing: ways - faults.count, failedPaths: faults)
     }
 
     @Test("a healthy cluster prints one line")
     func good() {
         let good = report(["a", "b", "c"], faults: [])
-        #expect(good.isGood)
-        #expect(ReportFormatter.paths(good) == ["UDP and TCP pass both ways between all 3 members"])
-        #expect(ReportFormatter.paths(report(["a"], faults: [])) == ["no other member is known: there is nothing to check"])
+        #expect(good.isHealthy)
+        #expect(ReportFormatter.connectivity(good) == ["UDP and TCP pass both ways between all 3 members"])
+        #expect(ReportFormatter.connectivity(report(["a"], faults: [])) == ["no other member is known: there is nothing to check"])
     }
 
     @Test("a failed path gets a table row and a hint")
-    func way() {
+    func failedPath() {
         let bad = report(["a", "b", "c"], faults: [.init(from: "a", to: "b", udp: false, tcp: true)])
-        #expect(!bad.isGood)
+        #expect(!bad.isHealthy)
         #expect(
-            ReportFormatter.paths(bad) == [
+            ReportFormatter.connectivity(bad) == [
                 "FROM  TO  UDP      TCP",
                 "a     b   blocked  passes",
                 "",
@@ -40,11 +40,11 @@ struct ConnectivityFormattingTests {
     @Test("a member with all inbound or all outbound paths blocked gets one hint")
     func member() {
         let into = ["a", "b", "d"].map { ConnectivityReport.FailedPath(from: $0, to: "c", udp: true, tcp: false) }
-        let lines = ReportFormatter.paths(report(["a", "b", "c", "d"], faults: into))
+        let lines = ReportFormatter.connectivity(report(["a", "b", "c", "d"], faults: into))
         #expect(lines.count == 6)
         #expect(lines.last?.hasPrefix("no member reaches c over TCP: is its port open for TCP at 10.0.0.3:7946") == true)
         let out = ["a", "b", "d"].map { ConnectivityReport.FailedPath(from: "c", to: $0, udp: false, tcp: true) }
-        let others = ReportFormatter.paths(report(["a", "b", "c", "d"], faults: out))
+        let others = ReportFormatter.connectivity(report(["a", "b", "c", "d"], faults: out))
         #expect(others.last?.hasPrefix("c reaches no member over UDP: ") == true && others.count == 6)
     }
 
@@ -52,17 +52,17 @@ struct ConnectivityFormattingTests {
     func closed() {
         let into = ["a", "b"].map { ConnectivityReport.FailedPath(from: $0, to: "c", udp: false, tcp: true) }
         let out = ["a", "b"].map { ConnectivityReport.FailedPath(from: "c", to: $0, udp: false, tcp: true) }
-        let lines = ReportFormatter.paths(report(["a", "b", "c"], faults: into + out))
+        let lines = ReportFormatter.connectivity(report(["a", "b", "c"], faults: into + out))
         #expect(lines.count == 7 && lines.last?.hasPrefix("no member reaches c over UDP: ") == true)
     }
 
     @Test("an unreachable dead member gets the hint to forget it")
     func lost() {
         let faults = ["a", "b"].map { ConnectivityReport.FailedPath(from: $0, to: "c", udp: false, tcp: false) }
-        let lines = ReportFormatter.paths(
+        let lines = ReportFormatter.connectivity(
             report(["a", "b", "c"], faults: faults) {
-                $0[2].living = false
-                $0[2].answer = .silent
+                $0[2].isAlive = false
+                $0[2].response = .unresponsive
             }
         )
         #expect(lines.count == 5)
@@ -70,13 +70,13 @@ struct ConnectivityFormattingTests {
     }
 
     @Test("a member that did not report is listed, and fails the check unless its release is too old")
-    func untold() {
-        let older = report(["a", "b"], faults: []) { $0[1].answer = .older }
-        #expect(older.isGood)
-        #expect(ReportFormatter.paths(older).last == "b runs an earlier release, which does not support this check")
-        let silent = report(["a", "b"], faults: []) { $0[1].answer = .silent }
-        #expect(!silent.isGood)
-        #expect(ReportFormatter.paths(silent).last?.hasPrefix("b did not respond") == true)
+    func unreported() {
+        let older = report(["a", "b"], faults: []) { $0[1].response = .outdated }
+        #expect(older.isHealthy)
+        #expect(ReportFormatter.connectivity(older).last == "b runs an earlier release, which does not support this check")
+        let silent = report(["a", "b"], faults: []) { $0[1].response = .unresponsive }
+        #expect(!silent.isHealthy)
+        #expect(ReportFormatter.connectivity(silent).last?.hasPrefix("b did not respond") == true)
     }
 
     @Test("one firewall in a large cluster does not fill the screen")
@@ -85,7 +85,7 @@ struct ConnectivityFormattingTests {
         let faults = names.flatMap { from in
             names.filter { $0 != from }.map { ConnectivityReport.FailedPath(from: from, to: $0, udp: false, tcp: true) }
         }
-        let lines = ReportFormatter.paths(report(names, faults: faults))
+        let lines = ReportFormatter.connectivity(report(names, faults: faults))
         #expect(lines.contains("... and 9860 more"))
         #expect(lines.count <= 150)
     }

@@ -32,23 +32,23 @@ struct ReloadServerTests {
     @Test("a rejected reload returns every error")
     func refused() async throws {
         let reasons = ["apus.yaml:3:5: error: pools: \"quoted\", {odd}", "apus.yaml:4:1: error: second"]
-        #expect(try await ask(.refused(reasons)) == .success(.refused(reasons)))
+        #expect(try await ask(.rejected(reasons)) == .success(.rejected(reasons)))
     }
 
     @Test("a rejected reload is a 422 with a JSON body")
-    func refusal() async throws {
-        let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { .refused(["one", "two"]) }))
-        let answer = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(""), with: $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 422 "))
+    func rejection() async throws {
+        let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { .rejected(["one", "two"]) }))
+        let response = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(""), with: $0) }
+        #expect(response.hasPrefix("HTTP/1.1 422 "))
         let message = #""message":"the configuration was rejected; nothing has changed""#
-        #expect(answer.hasSuffix("{\"error\":{\(message),\"reasons\":[\"one\",\"two\"]}}\n"))
+        #expect(response.hasSuffix("{\"error\":{\(message),\"reasons\":[\"one\",\"two\"]}}\n"))
     }
 
     @Test("a long error list is truncated with a note")
     func manyReasons() async throws {
-        let answer = try await ask(.refused((0..<5_000).map { "error \($0)" }))
-        guard case .success(.refused(let told)) = answer else {
-            Issue.record("\(answer)")
+        let response = try await ask(.rejected((0..<5_000).map { "error \($0)" }))
+        guard case .success(.rejected(let told)) = response else {
+            Issue.record("\(response)")
             return
         }
         #expect(told.count == 1_001)
@@ -59,7 +59,7 @@ struct ReloadServerTests {
     func unavailable() async throws {
         #expect(
             try await ask(.unavailable("the node is shutting down"))
-                == .failure(.refused(status: 503, message: "the node is shutting down"))
+                == .failure(.rejected(status: 503, message: "the node is shutting down"))
         )
     }
 
@@ -73,23 +73,23 @@ struct ReloadServerTests {
                 return .applied
             })
         )
-        let answers = try await ServerHarness.with(admin) { endpoint in
-            var answers: [String] = []
+        let responses = try await ServerHarness.with(admin) { endpoint in
+            var responses: [String] = []
             for request in [
                 post("", type: ""), post("{}", type: "Content-Type: text/plain\r\n"), post(#"{"force": true}"#),
                 post("now"), "GET /v1/reload HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n",
                 "PUT /v1/reload HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n",
-            ] { answers.append(String(try await ServerHarness.exchange(request, with: endpoint).prefix(12))) }
-            return answers
+            ] { responses.append(String(try await ServerHarness.exchange(request, with: endpoint).prefix(12))) }
+            return responses
         }
-        #expect(answers == [415, 415, 400, 400, 405, 405].map { "HTTP/1.1 \($0)" })
+        #expect(responses == [415, 415, 400, 400, 405, 405].map { "HTTP/1.1 \($0)" })
         #expect(reloads.withLock { $0 } == 0)
     }
 
     @Test("an empty body and an empty object are accepted", arguments: ["", "{}", " { } "])
     func bodies(body: String) async throws {
         let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { .applied }))
-        let answer = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(body), with: $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        let response = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(body), with: $0) }
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
     }
 }

@@ -105,7 +105,7 @@ struct ReportShapeTests {
         var pool = PoolReport()
         pool.origin = "container a"
         let fault = OriginDiagnostic(origin: "container a", level: "error", text: "x")
-        let document = PoolsDocument(pools: [pool], faults: [fault])
+        let document = PoolsDocument(pools: [pool], sourceErrors: [fault])
         #expect(
             try text(document)
                 == #"{"faults":[{"level":"error","origin":"container a","text":"x"}],"#
@@ -113,7 +113,7 @@ struct ReportShapeTests {
         )
         let read = try JSONDocument.decode(PoolsDocument.self, from: JSONDocument.encode(document))
         #expect(read.pools == [pool])
-        #expect(read.faults == [fault])
+        #expect(read.sourceErrors == [fault])
     }
 
     @Test("reports from a release without clustering are decoded")
@@ -124,7 +124,7 @@ struct ReportShapeTests {
             + #""name":"api"}]}"#
         let pools = try JSONDocument.decode(PoolsDocument.self, from: Array(text.utf8)).pools
         #expect(pools.first?.backends.first?.configuredWeight == 1)
-        #expect(pools.first?.backends.first?.weightDecision == nil)
+        #expect(pools.first?.backends.first?.weightOverride == nil)
     }
 
     @Test("reports from a release without protocol versions are decoded")

@@ -99,8 +99,8 @@ enum ServerHarness {
     /// Sends a request on an open connection and returns the next read, which is empty at EOF.
     static func ask(_ socket: borrowing BlockingSocket, _ request: String) throws -> String {
         try socket.send(Array(request.utf8))
-        let answer = try socket.receive()
-        return String(decoding: answer, as: UTF8.self)
+        let response = try socket.receive()
+        return String(decoding: response, as: UTF8.self)
     }
 
     /// Overwrites a file.

@@ -126,7 +126,7 @@ struct ServerLifecycleTests {
         _ = try await server.boundAddress
         await group.triggerGracefulShutdown()
         try await run
-        #expect(await draining.answer?.hasPrefix("HTTP/1.1 503 ") == true)
+        #expect(await draining.response?.hasPrefix("HTTP/1.1 503 ") == true)
     }
 
     private func bind(_ descriptor: Int32, _ path: String) throws {
@@ -145,7 +145,7 @@ struct ServerLifecycleTests {
 /// Asks the server for its readiness after the shutdown has begun.
 private actor DrainingService: Service {
     private let server: AdminServer
-    private(set) var answer: String?
+    private(set) var response: String?
 
     init(server: AdminServer) {
         self.server = server
@@ -154,6 +154,6 @@ private actor DrainingService: Service {
     func run() async throws {
         try await gracefulShutdown()
         let request = "GET /readyz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-        answer = try await ServerHarness.exchange(request, with: server.boundAddress)
+        response = try await ServerHarness.exchange(request, with: server.boundAddress)
     }
 }

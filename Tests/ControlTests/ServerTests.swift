@@ -7,10 +7,10 @@ import Testing
 struct ServerTests {
     @Test("a ready node's probe returns 200 and lists every check", arguments: ["/readyz", "/health"])
     func ready(path: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.health()) { try await get(path, $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        let response = try await ServerHarness.with(ServerHarness.health()) { try await get(path, $0) }
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
         #expect(
-            answer.hasSuffix(
+            response.hasSuffix(
                 #"{"checks":{"drain":{"detail":"not draining","ok":true},"#
                     + #""listeners":{"detail":"1 of 1 open","ok":true}},"ready":true}"# + "\n"
             )
@@ -33,76 +33,76 @@ struct ServerTests {
     @Test("a failed liveness probe returns 503")
     func dead() async throws {
         let server = ServerHarness.health(ServerHarness.loopback, Fixtures.sources(live: false))
-        let answer = try await ServerHarness.with(server) { try await get("/livez", $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 503 "))
-        #expect(answer.contains(#"{"checks":{"process":{"#))
+        let response = try await ServerHarness.with(server) { try await get("/livez", $0) }
+        #expect(response.hasPrefix("HTTP/1.1 503 "))
+        #expect(response.contains(#"{"checks":{"process":{"#))
     }
 
     @Test("HEAD is handled as GET without a body", arguments: ["/readyz", "/livez", "/metrics", "/v1/status"])
     func head(path: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) {
+        let response = try await ServerHarness.with(ServerHarness.admin()) {
             try await ServerHarness.exchange("HEAD \(path) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", with: $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
-        #expect(answer.hasSuffix("\r\n\r\n"))
-        #expect(answer.lowercased().contains("content-length: "))
-        #expect(!answer.lowercased().contains("content-length: 0\r\n"))
+        #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
+        #expect(response.hasSuffix("\r\n\r\n"))
+        #expect(response.lowercased().contains("content-length: "))
+        #expect(!response.lowercased().contains("content-length: 0\r\n"))
     }
 
     @Test("the health endpoint offers nothing but probes", arguments: ["/metrics", "/v1/status", "/v1/pools", "/"])
     func healthOnly(path: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.health()) { try await get(path, $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"no such path: \#(path)"}}"# + "\n"))
+        let response = try await ServerHarness.with(ServerHarness.health()) { try await get(path, $0) }
+        #expect(response.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
+        #expect(response.hasSuffix(#"{"error":{"message":"no such path: \#(path)"}}"# + "\n"))
     }
 
     @Test("an unsupported method gets 405 with an Allow header", arguments: ["POST", "PUT", "DELETE", "PATCH"])
     func wrongMethod(method: String) async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) {
+        let response = try await ServerHarness.with(ServerHarness.admin()) {
             let request = "\(method) /v1/pools HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi"
             return try await ServerHarness.exchange(request, with: $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
-        #expect(answer.lowercased().contains("allow: get, head\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"/v1/pools allows only GET, HEAD"}}"# + "\n"))
+        #expect(response.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
+        #expect(response.lowercased().contains("allow: get, head\r\n"))
+        #expect(response.hasSuffix(#"{"error":{"message":"/v1/pools allows only GET, HEAD"}}"# + "\n"))
     }
 
     @Test("metrics use the Prometheus text format and include process metrics")
     func metrics() async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) { try await get("/metrics", $0) }
-        #expect(answer.lowercased().contains("content-type: text/plain; version=0.0.4; charset=utf-8\r\n"))
-        #expect(answer.contains("\napus_x 1\n"))
-        #expect(answer.contains("\napus_process_resident_memory_bytes "))
-        #expect(answer.contains("\napus_build_info{version=\"\(BuildInfo.version)\""))
+        let response = try await ServerHarness.with(ServerHarness.admin()) { try await get("/metrics", $0) }
+        #expect(response.lowercased().contains("content-type: text/plain; version=0.0.4; charset=utf-8\r\n"))
+        #expect(response.contains("\napus_x 1\n"))
+        #expect(response.contains("\napus_process_resident_memory_bytes "))
+        #expect(response.contains("\napus_build_info{version=\"\(BuildInfo.version)\""))
     }
 
     @Test("an oversized body is rejected before it is read")
     func largeBody() async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) {
+        let response = try await ServerHarness.with(ServerHarness.admin()) {
             let request = "PUT /v1/pools HTTP/1.1\r\nHost: x\r\nContent-Length: 65537\r\n\r\n"
             return try await ServerHarness.exchange(request, with: $0)
         }
-        #expect(answer.hasPrefix("HTTP/1.1 413 "))
-        #expect(answer.contains(#"{"error":{"message":"#))
+        #expect(response.hasPrefix("HTTP/1.1 413 "))
+        #expect(response.contains(#"{"error":{"message":"#))
     }
 
     @Test("an oversized head is rejected")
     func largeHead() async throws {
-        let answer = try await ServerHarness.with(ServerHarness.admin()) {
+        let response = try await ServerHarness.with(ServerHarness.admin()) {
             let field = "X-Filler: \(String(repeating: "a", count: 20_000))"
             return try await ServerHarness.exchange("GET /livez HTTP/1.1\r\nHost: x\r\n\(field)\r\n\r\n", with: $0)
         }
-        #expect(!answer.hasPrefix("HTTP/1.1 2"))
+        #expect(!response.hasPrefix("HTTP/1.1 2"))
     }
 
     @Test("one connection serves many requests")
     func keepAlive() async throws {
-        let answers = try await ServerHarness.with(ServerHarness.admin()) {
+        let responses = try await ServerHarness.with(ServerHarness.admin()) {
             let again = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
             let last = "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
             return try await ServerHarness.exchange(again + again + last, with: $0)
         }
-        #expect(answers.split(separator: "HTTP/1.1 200 OK").count == 3)
+        #expect(responses.split(separator: "HTTP/1.1 200 OK").count == 3)
     }
 
     private func get(_ path: String, _ endpoint: Endpoint) async throws -> String {

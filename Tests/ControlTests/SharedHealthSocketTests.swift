@@ -28,7 +28,7 @@ struct SharedHealthSocketTests {
             HealthServer(
                 endpoint: .ip("0.0.0.0", port: 0),
                 inherited: [self.descriptor],
-                isInformed: isInformed,
+                waitForSiblings: isInformed,
                 sources: sources,
                 group: MultiThreadedEventLoopGroup.singleton,
                 logger: Logger(label: "test")
@@ -54,37 +54,37 @@ struct SharedHealthSocketTests {
             siblings: ["lb-2": .init(ok: sibling, detail: sibling ? "ready" : "draining")]
         )
         for path in ["/readyz", "/health"] {
-            let answer = try await ServerHarness.with(listener.server(sources)) { try await get(path, $0) }
-            #expect(answer.hasPrefix("HTTP/1.1 \(status) "))
-            #expect(answer.contains(#""instance":"lb-1""#))
-            #expect(answer.contains(#""instance_ready":\#(own)"#))
-            #expect(answer.contains(#""ready":\#(own || sibling)"#))
+            let response = try await ServerHarness.with(listener.server(sources)) { try await get(path, $0) }
+            #expect(response.hasPrefix("HTTP/1.1 \(status) "))
+            #expect(response.contains(#""instance":"lb-1""#))
+            #expect(response.contains(#""instance_ready":\#(own)"#))
+            #expect(response.contains(#""ready":\#(own || sibling)"#))
             #expect(
-                answer.contains(
+                response.contains(
                     #""siblings":{"lb-2":{"detail":"\#(sibling ? "ready" : "draining")","ok":\#(sibling)}}"#
                 )
             )
-            #expect(answer.contains(#""listeners":{"detail":"1 of 1 open","ok":true}"#))
+            #expect(response.contains(#""listeners":{"detail":"1 of 1 open","ok":true}"#))
         }
     }
 
     @Test("the admin address reports only its instance's readiness")
-    func adminAnswersForItself() async throws {
+    func adminResponsesForItself() async throws {
         let sources = Fixtures.sources(
             readiness: Fixtures.unready,
             siblings: ["lb-2": .init(ok: true, detail: "ready")]
         )
         let admin = ServerHarness.admin(ServerHarness.loopback, sources)
-        let answer = try await ServerHarness.with(admin) { try await get("/readyz", $0) }
-        #expect(answer.hasPrefix("HTTP/1.1 503 "))
-        #expect(!answer.contains("siblings"))
+        let response = try await ServerHarness.with(admin) { try await get("/readyz", $0) }
+        #expect(response.hasPrefix("HTTP/1.1 503 "))
+        #expect(!response.contains("siblings"))
     }
 
     @Test("the host readiness report round-trips through JSON")
     func shape() throws {
         let report = HostReadinessReport(
             instance: "lb-1",
-            own: Fixtures.unready,
+            local: Fixtures.unready,
             siblings: ["lb-2": .init(ok: true, detail: "ready")]
         )
         let bytes = try JSONDocument.encode(report)
@@ -104,14 +104,14 @@ struct SharedHealthSocketTests {
             try await ServerHarness.with(old) { same in
                 #expect(endpoint == same)
                 for _ in 0..<20 {
-                    let answer = try await get("/readyz", endpoint)
-                    #expect(answer.hasPrefix("HTTP/1.1 200 "))
+                    let response = try await get("/readyz", endpoint)
+                    #expect(response.hasPrefix("HTTP/1.1 200 "))
                 }
             }
             // The old instance has stopped, so the request waits for the new one.
-            async let answer = get("/readyz", endpoint)
+            async let response = get("/readyz", endpoint)
             isInformed.set()
-            let text = try await answer
+            let text = try await response
             #expect(text.hasPrefix("HTTP/1.1 503 "))
         }
     }
@@ -130,7 +130,7 @@ struct SharedHealthSocketTests {
             try await ServerHarness.with(listener.server(Fixtures.sources())) { _ in
                 try await withThrowingTaskGroup(of: String.self) { group in
                     for _ in 0..<100 { group.addTask { try await get("/livez", endpoint) } }
-                    for try await answer in group { #expect(answer.hasPrefix("HTTP/1.1 200 ")) }
+                    for try await response in group { #expect(response.hasPrefix("HTTP/1.1 200 ")) }
                 }
             }
         }

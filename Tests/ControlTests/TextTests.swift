@@ -93,7 +93,7 @@ struct TextTests {
             OriginDiagnostic(origin: "docker", level: "warning", text: "gives no answer"),
         ]
         #expect(
-            ReportFormatter.pools(pools, faults: faults).dropFirst(3) == [
+            ReportFormatter.pools(pools, sourceErrors: faults).dropFirst(3) == [
                 "",
                 "POOL  BACKENDS FROM         STATE  ENTRIES  AGE  ERROR",
                 "api   container shop-web-1               2    -",

@@ -28,7 +28,7 @@ struct TokenFileTests {
         ]
     )
     func bad(text: String, message: String) {
-        do throws(TokenFile.Fault) {
+        do throws(TokenFile.LoadError) {
             _ = try TokenFile.tokens(in: Array(text.utf8), of: "t")
             Issue.record("taken")
         } catch {
@@ -45,7 +45,7 @@ struct TokenFileTests {
 
     @Test("a directory or endless file is rejected with a remedy", arguments: ["/", "/dev/zero"])
     func endless(path: String) {
-        do throws(TokenFile.Fault) {
+        do throws(TokenFile.LoadError) {
             _ = try TokenFile.read(at: path)
             Issue.record("taken")
         } catch {
@@ -61,15 +61,15 @@ struct TokenFileTests {
         ]
     )
     func equal(own: String, given: String, isEqual: Bool) {
-        #expect(AdminTokens.areEqual(Array(own.utf8), Array(given.utf8)) == isEqual)
+        #expect(AdminTokens.constantTimeEquals(Array(own.utf8), Array(given.utf8)) == isEqual)
     }
 
     @Test("a mutated file yields valid tokens or an error")
-    func mutationTrials() async throws {
+    func fuzzMutations() async throws {
         let text = "# secret\nsecret-1\r\n  secret-2\t\n\n"
-        try await tryInputs(1_000) { maker in
+        try await checkProperty(1_000) { maker in
             let changed = maker.mutated(text, pieces: ["\n", "#", " ", "\0", "é", "secret\n"])
-            do throws(TokenFile.Fault) {
+            do throws(TokenFile.LoadError) {
                 let tokens = try TokenFile.tokens(in: Array(changed.utf8), of: "t")
                 let isGood = tokens.allSatisfy { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }
                 if tokens.isEmpty || !isGood { throw TokenFile.LoadError(description: "secret") }

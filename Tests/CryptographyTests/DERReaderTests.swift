@@ -4,12 +4,12 @@ import Testing
 @testable import Cryptography
 
 @Suite struct DERReaderTests {
-    @Test func values_are_read_one_behind_the_other() {
+    @Test func consecutive_values_are_read() {
         for count in [0, 1, 127, 128, 255, 256, 70_000] {
             let content = [UInt8](repeating: 7, count: count)
             var reader = DERReader((DERWriter.value(4, content) + [5, 0])[...])
             #expect(reader.take(tag: 5) == nil)
-            #expect(reader.next(tag: 4) == content[...])
+            #expect(reader.peek(tag: 4) == content[...])
             #expect(reader.take(tag: 4) == content[...])
             let last = reader.takeAny()
             #expect(last?.whole == [5, 0] && last?.content == [])
@@ -20,7 +20,7 @@ import Testing
     @Test(arguments: [
         [4], [4, 1], [4, 0x81], [4, 0x80, 0, 0], [4, 0x85, 0, 0, 0, 0, 0], [4, 0x84, 0xFF, 0xFF, 0xFF, 0xFF],
     ])
-    func what_ends_too_soon_is_no_value(bytes: [UInt8]) {
+    func truncated_input_is_rejected(bytes: [UInt8]) {
         var reader = DERReader(bytes[...])
         #expect(reader.takeAny() == nil && reader.rest == bytes[...])
     }

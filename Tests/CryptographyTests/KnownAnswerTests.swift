@@ -4,7 +4,7 @@ import Testing
 
 /// Test vectors from the standards or from another library.
 @Suite struct CryptoVectorTests {
-    @Test func hashes_are_those_of_the_standards() {
+    @Test func hashes_match_the_standards() {
         // FIPS 180-4, "abc".
         let text = Array("abc".utf8)
         #expect(hex(SHA256.hash(text)) == "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad")
@@ -12,14 +12,14 @@ import Testing
         #expect(hex(SHA1.hash(text)) == "a9993e364706816aba3e25717850c26c9cd0d89d")
     }
 
-    @Test func a_code_is_that_of_RFC_4231() {
+    @Test func hmac_matches_RFC_4231() {
         let codes = HMACSHA256(key: SymmetricKey(data: Array("Jefe".utf8)))
         let expected = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843"
         // Run twice to check that the keyed state is reusable.
-        for _ in 0..<2 { #expect(hex(codes.code(of: Array("what do ya want for nothing?".utf8))) == expected) }
+        for _ in 0..<2 { #expect(hex(codes.authenticationCode(of: Array("what do ya want for nothing?".utf8))) == expected) }
     }
 
-    @Test func derived_keys_are_those_of_RFC_5869() {
+    @Test func hkdf_matches_RFC_5869() {
         let key = HKDFSHA256.key(
             from: SymmetricKey(data: Array(repeating: 0x0b, count: 22)),
             salt: Array(0...0x0c),
@@ -30,7 +30,7 @@ import Testing
         #expect(hex(key.bytes) == expected)
     }
 
-    @Test func sealed_bytes_are_those_of_the_cipher_s_own_test() {
+    @Test func gcm_matches_its_specification() {
         // "The Galois/Counter Mode of Operation", test case 16.
         let half = bytes("feffe9928665731c6d6a8f9467308308")
         let plain = bytes(
@@ -50,7 +50,7 @@ import Testing
     }
 
     @Test(arguments: [0, 1, 15, 16, 17, 1_200, 100_000])
-    func what_was_sealed_opens_unless_a_part_of_it_changed(size: Int) {
+    func gcm_round_trips_and_detects_tampering(size: Int) {
         let key = SymmetricKey(data: Array(0..<32))
         let nonce = [UInt8](repeating: 7, count: AES256GCM.nonceSize)
         let plain = (0..<size).map { UInt8(truncatingIfNeeded: $0 &* 31) }
@@ -74,7 +74,7 @@ import Testing
         #expect(open([], nonce, authentic) == nil)
     }
 
-    @Test func keys_and_nonces_of_other_sizes_seal_and_open_nothing() {
+    @Test func wrong_key_and_nonce_sizes_are_rejected() {
         let nonce = [UInt8](repeating: 0, count: AES256GCM.nonceSize)
         let short = SymmetricKey(data: Array(0..<16))
         #expect(AES256GCM.seal([1], key: short, nonce: nonce, authenticating: []) == nil)

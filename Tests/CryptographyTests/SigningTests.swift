@@ -12,7 +12,7 @@ import Testing
         -----END PRIVATE KEY-----
         """
 
-    @Test func a_signature_is_that_of_RFC_6979() throws {
+    @Test func signature_matches_RFC_6979() throws {
         let key = try #require(SigningKey(pem: Array(Self.known.utf8)))
         #expect(hex(key.x) == "60fed4ba255a9d31c961eb74c6356d68c049b8923b61fa6ce669622e60f29fb6")
         #expect(hex(key.y) == "7903fe1008b8bc99a41ae9e95628bc64f2f1b20c2d7e9f5177a3c294d4462299")
@@ -21,31 +21,31 @@ import Testing
         #expect(hex(Array(signature.suffix(32))) == "f7cb1c942d657c41d436c7a1b6e29f65f3e900dbb9aff4064dc4ab2f843acda8")
     }
 
-    @Test func a_new_key_is_read_again_and_no_other_text_is_one() throws {
-        let key = try #require(SigningKey.make())
+    @Test func keys_round_trip_and_invalid_PEM_is_rejected() throws {
+        let key = try #require(SigningKey.generate())
         #expect(SigningKey(pem: key.pem) == key)
-        #expect(SigningKey.make() != key)
+        #expect(SigningKey.generate() != key)
         for text in ["", "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"] {
             #expect(SigningKey(pem: Array(text.utf8)) == nil)
         }
     }
 
-    @Test func a_certificate_says_what_it_was_made_with() throws {
-        let (key, other) = (try #require(SigningKey.make()), try #require(SigningKey.make()))
+    @Test func certificate_fields_round_trip() throws {
+        let (key, other) = (try #require(SigningKey.generate()), try #require(SigningKey.generate()))
         let names: [CertificateName] = ["a.example", .address([203, 0, 113, 7]), "*.b.example"]
         let pem = try #require(SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_800_086_400))
-        let facts = try #require(CertificateMetadata(pem: pem, key: key))
-        #expect(facts.names == names)
-        #expect(facts.notBefore == 1_800_000_000)
-        #expect(facts.notAfter == 1_800_086_400)
-        #expect(facts.issuer == "CN=certificate pending")
-        #expect(!facts.serial.isEmpty)
+        let metadata = try #require(CertificateMetadata(pem: pem, key: key))
+        #expect(metadata.names == names)
+        #expect(metadata.notBefore == 1_800_000_000)
+        #expect(metadata.notAfter == 1_800_086_400)
+        #expect(metadata.issuer == "CN=certificate pending")
+        #expect(!metadata.serial.isEmpty)
         #expect(CertificateMetadata(pem: pem, key: other) == nil)
         #expect(CertificateMetadata(pem: Array(pem.dropLast(200)), key: key) == nil)
     }
 
     @Test func a_request_has_its_names() throws {
-        let key = try #require(SigningKey.make())
+        let key = try #require(SigningKey.generate())
         let request = try #require(CertificateRequest.der(names: ["www.example"], key: key))
         #expect(request.first == 0x30)
         #expect(request.containsSequence(Array("www.example".utf8)))
@@ -55,7 +55,7 @@ import Testing
 }
 
 @Suite struct EphemeralSealTests {
-    @Test func a_public_key_is_that_of_another_library() throws {
+    @Test func public_key_matches_OpenSSL() throws {
         // OpenSSL's result for the same private key.
         let secret = "77076d0a7318a57d3c16c17251b26645df4c2f92ebc0992ac177fba51db92c2a"
         let offer = try #require(EphemeralSeal.Offer(secret: bytes(secret)))

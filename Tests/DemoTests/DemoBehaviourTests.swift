@@ -13,9 +13,9 @@ struct DemoBackendSimulatorTests {
     func workers() {
         let behaviour = DemoBackendSimulator(.steady, start: Self.start)
         for _ in 0..<8 {
-            #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(40)))
+            #expect(behaviour.begin(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(40)))
         }
-        #expect(behaviour.begin(now: time(10), luck: 0.5) == .answer(status: 200, after: .milliseconds(70)))
+        #expect(behaviour.begin(now: time(10), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(70)))
         #expect(behaviour.inFlight == 9 && behaviour.requests == 9 && behaviour.failures == 0)
         behaviour.end()
         #expect(behaviour.inFlight == 8)
@@ -24,38 +24,38 @@ struct DemoBackendSimulatorTests {
     @Test("service time ranges from 0.5 to 1.5 times the mean")
     func luck() {
         let behaviour = DemoBackendSimulator(.slow, start: Self.start)
-        #expect(behaviour.begin(now: time(0), luck: 0) == .answer(status: 200, after: .milliseconds(40)))
-        #expect(behaviour.begin(now: time(0), luck: 1) == .answer(status: 200, after: .milliseconds(120)))
+        #expect(behaviour.begin(now: time(0), difficulty: 0) == .respond(status: 200, after: .milliseconds(40)))
+        #expect(behaviour.begin(now: time(0), difficulty: 1) == .respond(status: 200, after: .milliseconds(120)))
     }
 
     @Test("the weak backend slows down with concurrency")
     func weak() {
         let behaviour = DemoBackendSimulator(.weak, start: Self.start)
-        #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(10)))
-        _ = behaviour.begin(now: time(0), luck: 0.5)
-        _ = behaviour.begin(now: time(0), luck: 0.5)
-        #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(190)))
+        #expect(behaviour.begin(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(10)))
+        _ = behaviour.begin(now: time(0), difficulty: 0.5)
+        _ = behaviour.begin(now: time(0), difficulty: 0.5)
+        #expect(behaviour.begin(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(190)))
     }
 
     @Test("the flaky backend fails for two of every five seconds unless failures are disabled")
     func flaky() {
         let behaviour = DemoBackendSimulator(.flaky, start: Self.start)
-        #expect(behaviour.healthReaction(now: time(500)) == .answer(status: 200, after: .zero))
+        #expect(behaviour.healthReaction(now: time(500)) == .respond(status: 200, after: .zero))
         for second in [1_000, 2_999, 6_500] as [Int64] {
-            #expect(behaviour.begin(now: time(second), luck: 0.5) == .hangUp)
-            #expect(behaviour.healthReaction(now: time(second)) == .answer(status: 503, after: .zero))
+            #expect(behaviour.begin(now: time(second), difficulty: 0.5) == .hangUp)
+            #expect(behaviour.healthReaction(now: time(second)) == .respond(status: 503, after: .zero))
         }
         #expect(behaviour.failures == 3)
-        #expect(behaviour.healthReaction(now: time(3_000)) == .answer(status: 200, after: .zero))
-        behaviour.isCalm = true
-        #expect(behaviour.healthReaction(now: time(6_500)) == .answer(status: 200, after: .zero))
+        #expect(behaviour.healthReaction(now: time(3_000)) == .respond(status: 200, after: .zero))
+        behaviour.areFailuresDisabled = true
+        #expect(behaviour.healthReaction(now: time(6_500)) == .respond(status: 200, after: .zero))
     }
 
     @Test("the other backends never fail", arguments: [DemoBackendKind.steady, .slow, .weak])
     func reliable(kind: DemoBackendKind) {
         let behaviour = DemoBackendSimulator(kind, start: Self.start)
         for second in 0..<10 as Range<Int64> {
-            #expect(behaviour.healthReaction(now: time(second * 1_000)) == .answer(status: 200, after: .zero))
+            #expect(behaviour.healthReaction(now: time(second * 1_000)) == .respond(status: 200, after: .zero))
         }
     }
 }

@@ -6,16 +6,16 @@ import Testing
 struct DemoSummaryTests {
     private static let comparison = DemoComparison(
         rate: 400,
-        with: .init(seconds: 5.04, answers: 2_000, maxOverMean: 1.052, p50: 45_000, p99: 180_400),
-        without: .init(seconds: 5, answers: 1_990, maxOverMean: nil, p50: 50_000, p99: 412_000)
+        clustered: .init(seconds: 5.04, responses: 2_000, maxOverMean: 1.052, p50: 45_000, p99: 180_400),
+        standalone: .init(seconds: 5, responses: 1_990, maxOverMean: nil, p50: 50_000, p99: 412_000)
     )
 
     private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = []) -> [String] {
         var load = LoadResults()
-        load.answers = [0, 12_340, 0, 0, 5]
-        load.cut = 7
+        load.responses = [0, 12_340, 0, 0, 5]
+        load.lostToKill = 7
         load.broken = 2
-        load.moved = 31
+        load.failedOver = 31
         var line = DemoBackendReport()
         line.requests = 100
         let backends = DemoBackendKind.allCases.map { (kind: $0, line: line) }
@@ -70,7 +70,7 @@ struct DemoSummaryTests {
 
     @Test("durations and outcomes")
     func numbers() {
-        #expect(DemoNumberFormat.whole(.microseconds(1_068_400)) == "1,068 ms")
+        #expect(DemoNumberFormat.wholeMilliseconds(.microseconds(1_068_400)) == "1,068 ms")
         #expect(DemoNumberFormat.seconds(.milliseconds(1_460)) == "1.5 s")
         #expect(DemoNumberFormat.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms")
         #expect(DemoNumberFormat.outcome(nil, "applied on all three") == "not applied on all three in time")

@@ -40,12 +40,12 @@ struct DemoViewTests {
         var line = DemoBackendReport()
         line.requests = requests
         var load = LoadResults()
-        load.answers = [0, requests, 0, 0, failures]
-        load.answersByNode = [requests, 0, requests / 2]
-        load.cut = 3
+        load.responses = [0, requests, 0, 0, failures]
+        load.responsesByNode = [requests, 0, requests / 2]
+        load.lostToKill = 3
         return DemoView.Snapshot(
             time: Self.start + time,
-            page: "http://127.0.0.1:3/",
+            dashboardURL: "http://127.0.0.1:3/",
             nodes: ["node-1", "node-2", "node-3"],
             observer: "node-1",
             members: [member("node-1", .alive), member("node-2", .dead), member("node-3", .alive)],

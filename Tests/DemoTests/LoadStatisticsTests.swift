@@ -5,14 +5,14 @@ import Testing
 @Suite("Demo load statistics")
 struct LoadStatisticsTests {
     @Test("responses are counted by status class and node")
-    func answers() {
+    func responses() {
         var statistics = LoadStatistics(nodes: 3)
         for (status, node) in [(200, 0), (204, 2), (503, 2)] {
-            statistics.recordAnswer(status: status, node: node, latency: .milliseconds(1))
+            statistics.recordResponse(status: status, node: node, latency: .milliseconds(1))
         }
-        #expect(statistics.current.answers == [0, 2, 0, 0, 1])
-        #expect(statistics.current.answersByNode == [1, 0, 2])
-        #expect(statistics.current.answered == 3 && statistics.current.failures == 1)
+        #expect(statistics.current.responses == [0, 2, 0, 0, 1])
+        #expect(statistics.current.responsesByNode == [1, 0, 2])
+        #expect(statistics.current.responseCount == 3 && statistics.current.failures == 1)
     }
 
     @Test("lost requests are failures unless the demo killed their node")
@@ -21,17 +21,17 @@ struct LoadStatisticsTests {
         statistics.recordLost(onPurpose: true)
         statistics.recordLost(onPurpose: true)
         statistics.recordLost(onPurpose: false)
-        #expect(statistics.current.cut == 2 && statistics.current.broken == 1 && statistics.current.failures == 1)
+        #expect(statistics.current.lostToKill == 2 && statistics.current.broken == 1 && statistics.current.failures == 1)
     }
 
     @Test("a new window resets its latencies but not the overall ones")
     func window() {
         var statistics = LoadStatistics(nodes: 1)
-        for _ in 0..<99 { statistics.recordAnswer(status: 200, node: 0, latency: .milliseconds(100)) }
+        for _ in 0..<99 { statistics.recordResponse(status: 200, node: 0, latency: .milliseconds(100)) }
         statistics.beginWindow()
-        statistics.recordAnswer(status: 200, node: 0, latency: .milliseconds(1))
+        statistics.recordResponse(status: 200, node: 0, latency: .milliseconds(1))
         let report = statistics.current
-        #expect(report.windowAnswers == 1)
+        #expect(report.windowResponses == 1)
         #expect((1_000...1_063).contains(report.windowP50) && (1_000...1_063).contains(report.windowP99))
         #expect((100_000...106_250).contains(report.p50))
     }
@@ -39,10 +39,10 @@ struct LoadStatisticsTests {
     @Test("results round-trip through their line format")
     func line() {
         var statistics = LoadStatistics(nodes: 2)
-        statistics.recordAnswer(status: 200, node: 1, latency: .seconds(2))
-        statistics.recordMoved()
-        statistics.recordHeldBack()
-        statistics.recordOrder()
+        statistics.recordResponse(status: 200, node: 1, latency: .seconds(2))
+        statistics.recordFailover()
+        statistics.recordSkipped()
+        statistics.recordCommand()
         #expect(LoadResults(line: statistics.current.line) == statistics.current)
         #expect(LoadResults(line: "{}") == nil && LoadResults(line: "") == nil)
     }

@@ -50,12 +50,12 @@ struct LoadTargetsTests {
     @Test("a node counts as killed until it restarts with a new generation")
     func killed() {
         var targets = LoadTargets(shares: [80, 20])
-        targets.follow(.ports([1_001, 1_002]))
+        targets.apply(.ports([1_001, 1_002]))
         let generation = targets.targets[0].generation
-        targets.follow(.kill(0))
+        targets.apply(.kill(0))
         #expect(targets.targets.map(\.isKilled) == [true, false])
         targets.refused(0, now: .zero)
-        targets.follow(.back(0, port: 1_003))
+        targets.apply(.restarted(0, port: 1_003))
         #expect(targets.targets[0] == .init(share: 80, port: 1_003, generation: generation + 1))
         #expect(targets.targets[1].port == 1_002)
     }
@@ -64,14 +64,14 @@ struct LoadTargetsTests {
     func unknown() {
         var targets = LoadTargets(shares: [1, 1])
         let before = targets.targets
-        targets.follow(.kill(2))
-        targets.follow(.back(5, port: 1))
+        targets.apply(.kill(2))
+        targets.apply(.restarted(5, port: 1))
         #expect(targets.targets == before)
     }
 
     @Test(
         "commands round-trip through their line format",
-        arguments: [.ports([1, 65_535]), .kill(2), .back(1, port: 80), .rate(400), .window, .end] as [LoadGeneratorCommand]
+        arguments: [.ports([1, 65_535]), .kill(2), .restarted(1, port: 80), .rate(400), .window, .end] as [LoadGeneratorCommand]
     )
     func orders(order: LoadGeneratorCommand) {
         #expect(LoadGeneratorCommand(line: order.line) == order)

@@ -19,7 +19,7 @@ struct DiscoveryTests {
             backends: String,
             _ body: (Running, [String]) async throws -> Void
         ) async throws {
-            let discovery = Discovery(lookup: names, logger: DiscoveryTests.silent, patience: .seconds(60))
+            let discovery = Discovery(lookup: names, logger: DiscoveryTests.silent, initialLookupTimeout: .seconds(60))
             let first = await discovery.apply(try DiscoveryTests.configuration(backends))
             let (told, teller) = AsyncStream.makeStream(of: [String].self)
             let run = Task {
@@ -71,9 +71,9 @@ struct DiscoveryTests {
         let names = MockNameLookup()
         names.isSilent = true
         defer { names.isSilent = false }
-        let discovery = Discovery(lookup: names, logger: Self.silent, patience: .milliseconds(50))
+        let discovery = Discovery(lookup: names, logger: Self.silent, initialLookupTimeout: .milliseconds(50))
         let configuration = try Self.configuration(#"["app:80", "10.0.0.1:80"]"#)
-        #expect(discovery.draft(configuration).pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
+        #expect(discovery.unresolved(configuration).pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
         let found = await discovery.apply(configuration)
         #expect(found.pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
         #expect(discovery.report.map(\.state) == [.unknown])
@@ -96,10 +96,10 @@ struct DiscoveryTests {
         let names = MockNameLookup()
         names.isSilent = true
         defer { names.isSilent = false }
-        let discovery = Discovery(lookup: names, logger: Self.silent, patience: .seconds(30))
+        let discovery = Discovery(lookup: names, logger: Self.silent, initialLookupTimeout: .seconds(30))
         #expect(discovery.unreadLists == nil)
         let configuration = try Self.configuration(#"["app:80"]"#)
-        _ = discovery.draft(configuration)
+        _ = discovery.unresolved(configuration)
         #expect(discovery.unreadLists == ["app"])
         let told = AgedList(values: [ScopedAddress("10.0.0.1")].compactMap(\.self), age: .seconds(1))
         discovery.apply(PeerListQueries(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
@@ -113,13 +113,13 @@ struct DiscoveryTests {
         let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])
         let asked: Set = ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.9:80", "app:80"]
         try await Running.with(names, backends: #"["app:80", "10.0.0.9:80"]"#) { running, _ in
-            #expect(running.discovery.leftOut(asked, of: "main") == ["10.0.0.3:80"])
+            #expect(running.discovery.unlisted(asked, of: "main") == ["10.0.0.3:80"])
             #expect(running.discovery.origin(of: "10.0.0.1:80", in: "main") == .list)
-            #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .besideLists)
-            #expect(running.discovery.origin(of: "app:80", in: "main") == .besideLists)
+            #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .alongsideLists)
+            #expect(running.discovery.origin(of: "app:80", in: "main") == .alongsideLists)
         }
         try await Running.with(names, backends: #"["10.0.0.9:80"]"#) { running, _ in
-            #expect(running.discovery.leftOut(asked, of: "main") == [])
+            #expect(running.discovery.unlisted(asked, of: "main") == [])
             #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .configuration)
         }
     }
@@ -182,29 +182,29 @@ struct DiscoveryTests {
 
     @Test("rereads a file however it is replaced", .timeLimit(.minutes(3)), arguments: Change.allCases)
     func replaced(change: Change) async throws {
-        let folder = try DiscoveryTestDirectory()
-        defer { folder.remove() }
+        let directory = try DiscoveryTestDirectory()
+        defer { directory.remove() }
         // Like a mounted ConfigMap: a symlink through a symlinked directory.
-        let path = "\(folder.path)/list"
+        let path = "\(directory.path)/list"
         if change == .byLink {
-            try folder.write("one/list", "[a:1]")
-            try folder.link("data", to: "one")
-            try folder.link("list", to: "data/list")
+            try directory.write("one/list", "[a:1]")
+            try directory.link("data", to: "one")
+            try directory.link("list", to: "data/list")
         } else {
-            try folder.write("list", "- 10.0.0.1:1\n")
+            try directory.write("list", "- 10.0.0.1:1\n")
         }
         let names = MockNameLookup(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
         try await Running.with(names, backends: "{file: \(path)}") { running, first in
             #expect(first == [change == .byLink ? "a:1" : "10.0.0.1:1"])
             switch change {
-            case .inPlace: try folder.write("list", "- b:1\n- 10.0.0.1:1\n")
+            case .inPlace: try directory.write("list", "- b:1\n- 10.0.0.1:1\n")
             case .byMoving:
-                try folder.write("new", "- b:1\n- 10.0.0.1:1\n")
-                try folder.move("new", to: "list")
+                try directory.write("new", "- b:1\n- 10.0.0.1:1\n")
+                try directory.move("new", to: "list")
             case .byLink:
-                try folder.write("two/list", #"[{"targets": ["b:1", "10.0.0.1:1"], "labels": {}}]"#)
-                try folder.link("new", to: "two")
-                try folder.move("new", to: "data")
+                try directory.write("two/list", #"[{"targets": ["b:1", "10.0.0.1:1"], "labels": {}}]"#)
+                try directory.link("new", to: "two")
+                try directory.move("new", to: "data")
             }
             await running.until(["b:1", "10.0.0.1:1"])
         }
@@ -218,16 +218,16 @@ struct DiscoveryTests {
         ] as [(String?, String)]
     )
     func broken(text: String?, reason: String) async throws {
-        let folder = try DiscoveryTestDirectory()
-        defer { folder.remove() }
-        try folder.write("list", "[10.0.0.1:1]")
-        try await Running.with(backends: "{file: \(folder.path)/list}") { running, first in
+        let directory = try DiscoveryTestDirectory()
+        defer { directory.remove() }
+        try directory.write("list", "[10.0.0.1:1]")
+        try await Running.with(backends: "{file: \(directory.path)/list}") { running, first in
             #expect(first == ["10.0.0.1:1"])
-            if let text { try folder.write("list", text) } else { try folder.delete("list") }
+            if let text { try directory.write("list", text) } else { try directory.delete("list") }
             let held = try await running.until(.held)
             #expect(held.error?.contains(reason) == true, "got \(held)")
             #expect(held.count == 1)
-            try folder.write("list", "[10.0.0.2:1]")
+            try directory.write("list", "[10.0.0.2:1]")
             await running.until(["10.0.0.2:1"])
             #expect(running.discovery.report.first?.error == nil)
         }
@@ -235,33 +235,33 @@ struct DiscoveryTests {
 
     @Test("picks up a file that is created later", .timeLimit(.minutes(3)))
     func later() async throws {
-        let folder = try DiscoveryTestDirectory()
-        defer { folder.remove() }
-        try await Running.with(backends: "{file: \(folder.path)/list}") { running, first in
+        let directory = try DiscoveryTestDirectory()
+        defer { directory.remove() }
+        try await Running.with(backends: "{file: \(directory.path)/list}") { running, first in
             #expect(first == [])
             #expect(running.discovery.report.map(\.state) == [.missing])
-            try folder.write("list", "[10.0.0.1:1]")
+            try directory.write("list", "[10.0.0.1:1]")
             await running.until(["10.0.0.1:1"])
         }
     }
 
     @Test("rejects non-regular files without blocking", .timeLimit(.minutes(3)))
     func strange() async throws {
-        let folder = try DiscoveryTestDirectory()
-        defer { folder.remove() }
-        try folder.makePipe("pipe")
+        let directory = try DiscoveryTestDirectory()
+        defer { directory.remove() }
+        try directory.makePipe("pipe")
         for (name, reason) in [("pipe", "is a pipe or a device"), ("", "is a directory"), ("../../dev/zero", "device")]
         {
-            let file = BackendFile(path: "\(folder.path)/\(name)")
-            guard case .failed(let found) = file.answer else {
-                Issue.record("\(file.answer)")
+            let file = BackendFile(path: "\(directory.path)/\(name)")
+            guard case .failed(let found) = file.result else {
+                Issue.record("\(file.result)")
                 continue
             }
             #expect(found.contains(reason))
             #expect(!file.isMissing)
         }
-        try folder.write("huge", String(repeating: "#", count: 1 << 21))
-        let huge = BackendFile(path: "\(folder.path)/huge").answer
+        try directory.write("huge", String(repeating: "#", count: 1 << 21))
+        let huge = BackendFile(path: "\(directory.path)/huge").result
         #expect("\(huge)".contains("at most 1 MiB"))
     }
 }

@@ -71,8 +71,8 @@ struct BodyEncoderTests {
 
     @Test("successive bodies decode correctly", arguments: ContentCoding.allCases, [1, 6, 9])
     func whole(coding: ContentCoding, level: Int) throws {
-        let encoder = try #require(coding.encoder(level: level, isSmall: level == 6))
-        #expect(encoder.coding == coding && encoder.heldBytes < (level == 6 ? 100_000 : 1_200_000))
+        let encoder = try #require(coding.encoder(level: level, usesLowMemory: level == 6))
+        #expect(encoder.coding == coding && encoder.memorySize < (level == 6 ? 100_000 : 1_200_000))
         // `last` is the number of bytes passed together with `.end`.
         for (size, last) in [
             (0, 0), (1, 0), (5_000, 0), (5_000, 5_000), (300_000, 0), (300_000, 90_000), (300_000, 300_000),
@@ -86,7 +86,7 @@ struct BodyEncoderTests {
             let decoded = decode(encoded, coding)
             #expect(decoded.isWhole && decoded.bytes == text)
             #expect(size < 5_000 || encoded.count < size / 2)
-            #expect(encoder.begin())
+            #expect(encoder.reset())
         }
     }
 
@@ -95,7 +95,7 @@ struct BodyEncoderTests {
         arguments: ContentCoding.allCases
     )
     func flushed(coding: ContentCoding) throws {
-        let encoder = try #require(coding.encoder(level: 1, isSmall: true))
+        let encoder = try #require(coding.encoder(level: 1, usesLowMemory: true))
         var encoded: [UInt8] = []
         var sent: [UInt8] = []
         for event in ["data: 1\n\n", "data: two\n\n", String(repeating: "x", count: 9_000)] {
@@ -104,7 +104,7 @@ struct BodyEncoderTests {
             let decoded = decode(encoded, coding)
             #expect(!decoded.isWhole && decoded.bytes == sent)
         }
-        #expect(encoder.begin())
+        #expect(encoder.reset())
         #expect(decode(encode([65], .end, by: encoder), coding).bytes == [65])
     }
 }

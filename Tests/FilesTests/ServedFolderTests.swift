@@ -23,8 +23,8 @@ struct StaticFileServerTests {
             ("/\(String(repeating: "x", count: 300))", "missing"),
         ]
     )
-    func paths(path: String, answer: String) {
-        #expect(site.get(path) == answer)
+    func paths(path: String, response: String) {
+        #expect(site.get(path) == response)
     }
 
     @Test("dotfiles are hidden, except for .well-known")
@@ -32,7 +32,7 @@ struct StaticFileServerTests {
         #expect(site.get("/.env") == "missing")
         #expect(site.get("/.git/config") == "missing")
         #expect(site.get("/.well-known/security.txt") == "200 contact")
-        #expect(site.get("/.env") { $0.showsHidden = true } == "200 secret")
+        #expect(site.get("/.env") { $0.servesDotfiles = true } == "200 secret")
     }
 
     @Test("symlinks are followed inside the directory but never out of it")
@@ -52,24 +52,24 @@ struct StaticFileServerTests {
         }
         // The directory itself may be a symlink, as used for deployments.
         symlink(outside.path, "\(site.path)/current")
-        #expect(site.get("/secret.txt") { $0.folder = "\(site.path)/current" } == "200 secret")
+        #expect(site.get("/secret.txt") { $0.directory = "\(site.path)/current" } == "200 secret")
     }
 
     @Test("pipes, devices and sockets are not served and do not block")
     func special() {
         mkfifo("\(site.path)/pipe", 0o644)
         #expect(site.get("/pipe") == "missing")
-        #expect(site.get("/null") { $0.folder = "/dev" } == "missing")
+        #expect(site.get("/null") { $0.directory = "/dev" } == "missing")
     }
 
     @Test("the first existing candidate is served")
     func places() {
-        let tries = { (files: inout Route.Files) in files.places = ["${path}", "${path}.html", "/docs/", "/a.txt"] }
+        let tries = { (files: inout Route.Files) in files.tryPaths = ["${path}", "${path}.html", "/docs/", "/a.txt"] }
         #expect(site.get("/a.txt", with: tries) == "200 a")
         #expect(site.get("/page", with: tries) == "200 page")
         #expect(site.get("/none", with: tries) == "200 docs")
-        #expect(site.get("/none") { $0.places = ["${path}", "/index.html"] } == "200 home")
-        #expect(site.get("/index.html") { $0.places = ["/docs${path}"] } == "200 docs")
+        #expect(site.get("/none") { $0.tryPaths = ["${path}", "/index.html"] } == "200 home")
+        #expect(site.get("/index.html") { $0.tryPaths = ["/docs${path}"] } == "200 docs")
     }
 
     @Test("a file that the service may not read is forbidden")
@@ -93,10 +93,10 @@ struct StaticFileServerTests {
         #expect(site.get("/a.txt", with: on) == "200 a")
         #expect(site.get("/docs/", ["accept-encoding": "zstd"], with: on) == "200 zstd")
         #expect(site.get("/a.txt", ["accept-encoding": "gzip"]) == "200 a")
-        #expect(site.field("Content-Encoding", of: "/a.txt", ["accept-encoding": "gzip"], with: on) == "gzip")
-        #expect(site.field("Content-Type", of: "/a.txt", ["accept-encoding": "gzip"], with: on) == "text/plain")
-        #expect(site.field("Vary", of: "/a.txt", with: on) == "Accept-Encoding")
-        #expect(site.field("Vary", of: "/a.txt") == nil)
+        #expect(site.header("Content-Encoding", of: "/a.txt", ["accept-encoding": "gzip"], with: on) == "gzip")
+        #expect(site.header("Content-Type", of: "/a.txt", ["accept-encoding": "gzip"], with: on) == "text/plain")
+        #expect(site.header("Vary", of: "/a.txt", with: on) == "Accept-Encoding")
+        #expect(site.header("Vary", of: "/a.txt") == nil)
     }
 
     @Test("the media type follows the last extension, ignoring case")
@@ -106,7 +106,7 @@ struct StaticFileServerTests {
             ("x.", "application/octet-stream"), ("x.own", "text/own"), ("a.b/x", "application/octet-stream"),
         ] {
             site.write(name, "")
-            #expect(site.field("Content-Type", of: "/\(name)") { $0.types = ["own": "text/own"] } == type, "\(name)")
+            #expect(site.header("Content-Type", of: "/\(name)") { $0.types = ["own": "text/own"] } == type, "\(name)")
         }
     }
 

@@ -21,23 +21,23 @@ final class TestSite {
 
     private static func remove(_ path: String) {
         // Links are removed and not followed.
-        guard unlink(path) != 0, let folder = opendir(path) else { return }
-        while let entry = readdir(folder) {
+        guard unlink(path) != 0, let directory = opendir(path) else { return }
+        while let entry = readdir(directory) {
             let name = withUnsafeBytes(of: entry.pointee.d_name) {
                 String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
             }
             if name != ".", name != ".." { self.remove("\(path)/\(name)") }
         }
-        closedir(folder)
+        closedir(directory)
         rmdir(path)
     }
 
     /// Writes a file, creating its parent directories.
     func write(_ name: String, _ text: String) {
-        var folder = self.path
+        var directory = self.path
         for part in name.split(separator: "/").dropLast() {
-            folder += "/\(part)"
-            mkdir(folder, 0o755)
+            directory += "/\(part)"
+            mkdir(directory, 0o755)
         }
         let descriptor = open("\(self.path)/\(name)", O_WRONLY | O_CREAT | O_TRUNC, 0o644)
         precondition(text.withCString { Glibc.write(descriptor, $0, text.utf8.count) } == text.utf8.count)
@@ -47,43 +47,43 @@ final class TestSite {
     /// Requests a path and returns its status and body, or the error.
     func get(
         _ path: String,
-        _ fields: [String: String] = [:],
+        _ headers: [String: String] = [:],
         isHead: Bool = false,
         with change: (inout Route.Files) -> Void = { _ in }
     ) -> String {
-        switch self.answer(path, fields, isHead: isHead, change) {
-        case .success(.small(let status, _, let body)): "\(status) \(String(decoding: body, as: UTF8.self))"
-        case .success(.large(let status, _, let file, let part)): "\(status) \(part) of \(file.size)"
-        case .success(.folder): "folder"
+        switch self.response(path, headers, isHead: isHead, change) {
+        case .success(.buffered(let status, _, let body)): "\(status) \(String(decoding: body, as: UTF8.self))"
+        case .success(.streamed(let status, _, let file, let part)): "\(status) \(part) of \(file.size)"
+        case .success(.directoryRedirect): "folder"
         case .failure(let fault): "\(fault)"
         }
     }
 
     /// The value of a response header, if present.
-    func field(
+    func header(
         _ name: String,
         of path: String,
-        _ fields: [String: String] = [:],
+        _ headers: [String: String] = [:],
         with change: (inout Route.Files) -> Void = { _ in }
     ) -> String? {
-        guard case .success(.small(_, let head, _)) = self.answer(path, fields, isHead: false, change) else {
+        guard case .success(.buffered(_, let head, _)) = self.response(path, headers, isHead: false, change) else {
             return nil
         }
         return String(decoding: head, as: UTF8.self).split(separator: "\r\n").first { $0.hasPrefix("\(name): ") }
             .map { String($0.dropFirst(name.count + 2)) }
     }
 
-    private func answer(
+    private func response(
         _ path: String,
-        _ fields: [String: String],
+        _ headers: [String: String],
         isHead: Bool,
         _ change: (inout Route.Files) -> Void
     ) -> Result<FileResponse, StaticFileError> {
-        var files = Route.Files(folder: self.path)
+        var files = Route.Files(directory: self.path)
         change(&files)
-        let question = StaticFileLookup(path: RequestPath.compared(path), isHead: isHead) { name in
-            Array((fields["\(name)"] ?? "").utf8)
+        let question = StaticFileLookup(path: RequestPath.normalized(path), isHead: isHead) { name in
+            Array((headers["\(name)"] ?? "").utf8)
         }
-        return Result { () throws(StaticFileError) in try StaticFileServer(files).answer(question, mayWait: true) }
+        return Result { () throws(StaticFileError) in try StaticFileServer(files).response(question, mayBlock: true) }
     }
 }

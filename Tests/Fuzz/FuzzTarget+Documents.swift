@@ -26,9 +26,9 @@ extension FuzzTarget {
     } parse: { input in
         // Writing the input as a line of a file gives it a valid checksum.
         let overrides = [BackendOverride.Kind.override, .addition].flatMap { kind in
-            (try? OverrideFileContents(OverrideFileContents(otherLines: [input]).bytes(kind), kind))?.decisions ?? []
+            (try? OverrideFileContents(OverrideFileContents(unknownLines: [input]).bytes(kind), kind))?.overrides ?? []
         }
-        let records = (try? CertificateFileContents(CertificateFileContents(records: [], otherLines: [input]).bytes))?.records ?? []
+        let records = (try? CertificateFileContents(CertificateFileContents(records: [], unknownLines: [input]).bytes))?.records ?? []
         for content in records.map({ Array($0.text.utf8) }) {
             _ = (IssuedCertificate(record: content), SharedAccount(record: content), ACMEOrderState(record: content))
         }
@@ -66,7 +66,7 @@ extension FuzzTarget {
 
     private static func sign(_ header: [UInt8], _ claims: [UInt8]) -> [UInt8] {
         let content = Array("\(Base64.text(of: header, as: .url)).\(Base64.text(of: claims, as: .url))".utf8)
-        let signature = HMACSHA256(key: SymmetricKey(data: secret)).code(of: content)
+        let signature = HMACSHA256(key: SymmetricKey(data: secret)).authenticationCode(of: content)
         return content + ".\(Base64.text(of: signature, as: .url))".utf8
     }
 
@@ -98,7 +98,7 @@ extension FuzzTarget {
         ]
     } parse: { input in
         _ = DERReader.dotted(input[...])
-        let subject = SubjectFormatter.text(der: input)
+        let subject = SubjectFormatter.format(der: input)
         return (try? CRL(input[...])) != nil || GnuTLSCertificate(der: input) != nil || !subject.isEmpty
     }
 }

@@ -48,7 +48,7 @@ extension FuzzTarget {
             """
         return utf8(nginx + haproxy + [envoy])
     } parse: { input in
-        let importer = Importer(surroundings: SingleFile(contents: input), checkRegex: RegularExpression.validate)
+        let importer = Importer(environment: SingleFile(contents: input), checkRegex: RegularExpression.validate)
         return (try? importer.outcome(of: ["input"])) != nil
     }
 }

@@ -13,9 +13,9 @@ extension FuzzTarget {
     } parse: { input in
         let lines = input.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
         guard lines.count == 2 else { return false }
-        _ = (PatternConversion.remedy(forPath: lines[0]), PatternConversion.expression(forValue: lines[0]))
-        let rewritten = Pattern(kind: .expression, text: lines[0]).expression
-        guard let search = try? RegularExpression(lines[0], searches: true),
+        _ = (PatternConversion.remedy(forPath: lines[0]), PatternConversion.regex(forValue: lines[0]))
+        let rewritten = Pattern(kind: .regexSearch, text: lines[0]).regex
+        guard let search = try? RegularExpression(lines[0], isUnanchored: true),
             let full = try? RegularExpression(rewritten)
         else { return false }
         // Verbs and recursion depend on where the match starts.
@@ -48,7 +48,7 @@ extension FuzzTarget {
     private static func compile(_ fragments: FragmentTable) -> Bool {
         guard let nodeFile else { return false }
         var merger = FragmentMerger()
-        let (merged, _) = merger.join(fragments, to: nodeFile, checkRegex: RegularExpression.validate)
+        let (merged, _) = merger.merge(fragments, to: nodeFile, checkRegex: RegularExpression.validate)
         let routes = Array(merged.listeners[0].routeGroups.joined())
         precondition((try? Router(routes)) != nil, "one tenant's routes would block all updates of the listener")
         return !routes.isEmpty
@@ -85,12 +85,12 @@ extension FuzzTarget {
             created: 0
         )
         let reader = LabelReader(listeners: ["web"]) { RegularExpression.validate($0) }
-        return compile(FragmentTable(reader.parts(of: [container]).parts))
+        return compile(FragmentTable(reader.fragments(of: [container]).parts))
     }
 
     /// Annotates an Ingress next to a plain one; the extra names `host` and `path` set its rule.
     static let annotations = Self(name: "annotations") {
-        utf8(AnnotationTable.fates.filter { $0.value == .applied }.keys.sorted().map { "\($0)=9223372036854775807" })
+        utf8(AnnotationTable.supportByName.filter { $0.value == .applied }.keys.sorted().map { "\($0)=9223372036854775807" })
             + utf8([
                 "host=*.b.test\npath=/a(/|$)(.*)\nuse-regex=true\nrewrite-target=/$2?a=$host",
                 "path=/\ncanary=true\ncanary-weight=5\ncanary-weight-total=9\ncanary-by-header=a",
@@ -113,7 +113,7 @@ extension FuzzTarget {
         )
         let changes = objects.takeChanges()
         return compile(
-            translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: nodeFile)).state.parts
+            translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: nodeFile)).state.fragments
         )
     }
 

@@ -33,8 +33,8 @@ struct HostAndPortFuzzTests {
 
     @Test("host validity and length match the reference")
     func hosts() async throws {
-        try await tryInputs(1_500) { maker in
-            let text = maker.mutated(maker.element(Self.samples), changes: 3, pieces: Self.pieces)
+        try await checkProperty(1_500) { generator in
+            let text = generator.mutated(generator.element(Self.samples), changes: 3, pieces: Self.pieces)
             guard !text.utf8.contains(0) else { return }
             let end = withGuardedBytes(text.utf8) { bytes in
                 bytes.baseAddress.map { HostAndPort.hostEnd($0, from: 0, to: bytes.count) } ?? 0

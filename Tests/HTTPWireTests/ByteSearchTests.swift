@@ -13,26 +13,26 @@ struct ByteSearchTests {
             try withGuardedBytes(repeatElement(UInt8(ascii: "a"), count: length)) { bytes in
                 let (base, text) = (try #require(bytes.baseAddress), UnsafeMutableRawBufferPointer(mutating: bytes))
                 var wrong: [String] = []
-                for place in 0..<length {
+                for offset in 0..<length {
                     for byte in UInt8.min...UInt8.max {
-                        text[place] = byte
+                        text[offset] = byte
                         for start in [0, min(3, length)] {
-                            let expected = place >= start && stops(byte) ? place : length
-                            if search(base, start, length) != expected { wrong.append("\(byte) at \(place)") }
+                            let expected = offset >= start && stops(byte) ? offset : length
+                            if search(base, start, length) != expected { wrong.append("\(byte) at \(offset)") }
                         }
                     }
-                    text[place] = UInt8(ascii: "a")
+                    text[offset] = UInt8(ascii: "a")
                 }
                 #expect(wrong.prefix(5) == [], "in \(length) bytes")
             }
         }
     }
 
-    @Test func each_control_character_is_found_at_each_place() throws {
+    @Test func finds_every_control_character_at_every_offset() throws {
         try self.expectSame(as: { $0 < 0x20 || $0 == 0x7F }, { $0.firstControl(from: $1, to: $2) })
     }
 
-    @Test func each_byte_that_is_no_part_of_a_token_ends_it() throws {
+    @Test func any_non_token_byte_ends_a_token() throws {
         let separators = Set(#""(),/:;<=>?@[\]{}"#.utf8)
         try self.expectSame(
             as: { $0 <= 0x20 || $0 >= 0x7F || separators.contains($0) },
@@ -42,11 +42,11 @@ struct ByteSearchTests {
 
     @Test func the_first_of_several_is_found() throws {
         for length in 1...50 {
-            for place in 0..<length {
-                try withGuardedBytes((0..<length).map { $0 < place ? UInt8(ascii: "a") : Octet.tab }) { bytes in
+            for offset in 0..<length {
+                try withGuardedBytes((0..<length).map { $0 < offset ? UInt8(ascii: "a") : Octet.tab }) { bytes in
                     let base = try #require(bytes.baseAddress)
-                    #expect(base.firstControl(from: 0, to: length) == place)
-                    #expect(base.tokenEnd(from: 0, to: length) == place)
+                    #expect(base.firstControl(from: 0, to: length) == offset)
+                    #expect(base.tokenEnd(from: 0, to: length) == offset)
                 }
             }
         }

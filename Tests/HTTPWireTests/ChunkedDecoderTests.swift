@@ -12,7 +12,7 @@ struct ChunkedDecoderTests {
         var length = 0
         var error: ChunkedError?
         var hasEnded = false
-        var isLoose = false
+        var isLenient = false
     }
 
     /// Decodes `content` as if it came in parts of the given lengths, the rest at once.
@@ -47,7 +47,7 @@ struct ChunkedDecoderTests {
                 case .replaced(let count, let size):
                     decoded.forwarded += sizeLine(size)
                     decoded.length += count
-                case .mended(let count, let line):
+                case .repaired(let count, let line):
                     decoded.forwarded += line
                     decoded.length += count
                 case .drop(let count): decoded.length += count
@@ -60,7 +60,7 @@ struct ChunkedDecoderTests {
                 }
             }
         }
-        decoded.isLoose = decoder.isLoose
+        decoded.isLenient = decoder.usedLenientParsing
         return decoded
     }
 
@@ -120,7 +120,7 @@ struct ChunkedDecoderTests {
     @Test("only hop-by-hop trailers are dropped when trailers stay separate from headers")
     func trailersApart() {
         var rules = TrailerRules()
-        rules.areApart = true
+        rules.staySeparateFromHeaders = true
         let kept = "Content-Type: a\r\nDate: b\r\nLocation: c\r\nAuthorization: d\r\nVia: e\r\n"
         let body = latin1("0\r\nTE: x\r\n\(kept)Connection: x\r\nTransfer-Encoding: x\r\n\r\n")
         #expect(text(Self.decode(body, rules: rules).forwarded) == "0\r\n\(kept)\r\n")
@@ -150,11 +150,11 @@ struct ChunkedDecoderTests {
             ("5;a=\"\\\n\"\r\n", .malformedExtension), ("5;a\rb", .malformedSize),
             ("5;\u{0}\r\n", .malformedExtension), ("5\r\nhelloX", .missingLineEnd), ("5\r\nhello\n", .missingLineEnd),
             ("5\r\nhello\rX", .missingLineEnd), ("5\r\nhello5\r\n", .missingLineEnd),
-            ("5\r\nhello\r\n\r\n", .malformedSize), ("0\r\nX\r\n", .malformedTrailer(.malformedFieldName)),
+            ("5\r\nhello\r\n\r\n", .malformedSize), ("0\r\nX\r\n", .malformedTrailer(.malformedHeaderName)),
             ("0\r\n X: y\r\n", .malformedTrailer(.foldedLine)),
             ("0\r\nX : y\r\n", .malformedTrailer(.spaceBeforeColon)),
             ("0\r\nX: y\n", .malformedTrailer(.bareLineFeed)),
-            ("0\r\nX: \u{0}\r\n", .malformedTrailer(.malformedFieldValue)),
+            ("0\r\nX: \u{0}\r\n", .malformedTrailer(.malformedHeaderValue)),
             ("0\r\n\n", .malformedTrailer(.bareLineFeed)), ("0\r\n\rX", .malformedTrailer(.bareCarriageReturn)),
             ("0\r\nGET / HTTP/1.1\r\n", .malformedTrailer(.spaceBeforeColon)),
         ]
@@ -182,7 +182,7 @@ struct ChunkedDecoderTests {
 
     @Test("the trailer section is limited in bytes and headers")
     func trailerLimits() {
-        let limits = HeadLimits(headerSize: 20, headerFields: 2)
+        let limits = HeadLimits(headerSize: 20, headerCount: 2)
         var rules = TrailerRules()
         rules.limits = limits
         func error(_ trailers: String) -> ChunkedError? { Self.decode(latin1("0\r\n" + trailers), rules: rules).error }

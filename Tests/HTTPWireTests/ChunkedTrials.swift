@@ -28,22 +28,22 @@ struct ChunkedFuzzTests {
         return latin1(zeros + digits + extensions + "\r\n")
     }
 
-    private func parts(_ content: [UInt8], _ maker: inout FuzzInputGenerator) -> [Int] {
-        maker.pieces(of: content).map(\.count)
+    private func parts(_ content: [UInt8], _ generator: inout FuzzInputGenerator) -> [Int] {
+        generator.randomChunks(of: content).map(\.count)
     }
 
     @Test("splitting a valid body does not change its payload or output")
     func splits() async throws {
-        try await tryInputs(300) { maker in
-            let body = body(&maker)
+        try await checkProperty(300) { generator in
+            let body = body(&generator)
             let content = body + latin1("GET / HTTP/1.1\r\n")
             let reference = try #require(ReferenceChunkedDecoder(content))
             let whole = ChunkedDecoderTests.decode(content)
             try #require(whole.hasEnded && whole.error == nil)
             try #require(whole.payload == reference.payload)
             try #require(whole.length == body.count && reference.length == body.count)
-            try #require(ChunkedDecoderTests.decode(content, parts: parts(content, &maker)) == whole)
-            let trusted = ChunkedDecoderTests.decode(content, from: .backend, parts: parts(content, &maker))
+            try #require(ChunkedDecoderTests.decode(content, parts: parts(content, &generator)) == whole)
+            let trusted = ChunkedDecoderTests.decode(content, from: .backend, parts: parts(content, &generator))
             try #require(trusted.forwarded == whole.forwarded && trusted.length == whole.length)
             let again = ChunkedDecoderTests.decode(whole.forwarded)
             try #require(again.forwarded == whole.forwarded, "what is forwarded is canonical")
@@ -54,19 +54,19 @@ struct ChunkedFuzzTests {
     @Test("a mutated body is accepted if and only if the reference accepts it")
     func mutations() async throws {
         let signs = "\r\n;=\"\\ \t0aAgG:-\0\u{7F}".map(String.init) + ["\r\n", "\r", "\n", "0\r\n", "\u{FF}"]
-        try await tryInputs(1_000) { maker in
-            let content = maker.mutated(body(&maker), changes: 2, pieces: signs)
-            let decoded = ChunkedDecoderTests.decode(content, parts: parts(content, &maker))
+        try await checkProperty(1_000) { generator in
+            let content = generator.mutated(body(&generator), changes: 2, pieces: signs)
+            let decoded = ChunkedDecoderTests.decode(content, parts: parts(content, &generator))
             let reference = ReferenceChunkedDecoder(content)
             try #require(decoded.hasEnded == (reference != nil), "\(text(content).debugDescription)")
             if let reference {
                 try #require(decoded.payload == reference.payload && decoded.length == reference.length)
             }
-            let loose = ChunkedDecoderTests.decode(content, from: .backend, parts: parts(content, &maker))
-            guard loose.hasEnded else { return }
-            let clean = ReferenceChunkedDecoder(loose.forwarded)
-            try #require(clean?.payload == loose.payload, "\(text(content).debugDescription)")
-            try #require(clean?.length == loose.forwarded.count)
+            let lenient = ChunkedDecoderTests.decode(content, from: .backend, parts: parts(content, &generator))
+            guard lenient.hasEnded else { return }
+            let clean = ReferenceChunkedDecoder(lenient.forwarded)
+            try #require(clean?.payload == lenient.payload, "\(text(content).debugDescription)")
+            try #require(clean?.length == lenient.forwarded.count)
         }
     }
 }

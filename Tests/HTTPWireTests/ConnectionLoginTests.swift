@@ -12,9 +12,9 @@ struct ConnectionAuthSchemeTests {
             ("Authorisation: NTLM a", false), ("X: NTLM a", false),
         ]
     )
-    func requests(_ field: String, _ expected: Bool) throws {
-        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(field)\r\nX-Last: 1\r\n\r\n"))
-        #expect(head.parser.request.logsInConnection == expected)
+    func requests(_ header: String, _ expected: Bool) throws {
+        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(header)\r\nX-Last: 1\r\n\r\n"))
+        #expect(head.parser.request.usesConnectionAuth == expected)
     }
 
     @Test(
@@ -27,9 +27,9 @@ struct ConnectionAuthSchemeTests {
             (401, "WWW-Authenticate: ,", false), (401, "X: NTLM", false),
         ]
     )
-    func answers(_ status: Int, _ fields: String, _ expected: Bool) throws {
-        let text = "HTTP/1.1 \(status) No\r\nContent-Length: 0\r\n\(fields)\r\n\r\n"
+    func responses(_ status: Int, _ headers: String, _ expected: Bool) throws {
+        let text = "HTTP/1.1 \(status) No\r\nContent-Length: 0\r\n\(headers)\r\n\r\n"
         let head = try #require(ParsedHead(response: text))
-        #expect(head.ask { $0.offersConnectionLogin(in: $1) } == expected)
+        #expect(head.withParser { $0.offersConnectionAuth(in: $1) } == expected)
     }
 }

@@ -4,7 +4,7 @@ import Testing
 @testable import HTTPWire
 
 @Suite struct HeaderNameSetTests {
-    @Test func a_name_is_the_same_in_every_spelling_that_applications_take_for_it() {
+    @Test func names_ignore_case_and_separator_spelling() {
         let long = String(repeating: "a-", count: 40) + "b"
         let names = HeaderNameSet(["Remote-User", "x_groups", long])
         for name in ["remote-user", "REMOTE_USER", "Remote_User", "X-Groups", "x_GROUPS", long, long.uppercased()] {
@@ -22,9 +22,9 @@ import Testing
         #expect(withBytes("a") { HeaderNameSet().union(both).contains($0) && both.union(HeaderNameSet()).contains($0) })
     }
 
-    @Test func a_field_is_replaced_where_it_is_set_and_not_where_it_is_added_or_removed() {
+    @Test func only_set_counts_as_replacing_a_header() {
         let changes = RequestChanges(
-            fields: HeaderEdits(dropped: ["x-set", "x-removed"], lines: [("X-Set", "x-removed: 1"), ("x-added", "")]),
+            headers: HeaderEdits(dropped: ["x-set", "x-removed"], lines: [("X-Set", "x-removed: 1"), ("x-added", "")]),
             host: nil,
             path: nil
         )

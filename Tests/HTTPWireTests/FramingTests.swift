@@ -3,8 +3,8 @@ import Testing
 
 @Suite("Framing and keep-alive")
 struct FramingTests {
-    private func request(_ fields: String, version: String = "1.1") throws -> RequestHead {
-        try #require(ParsedHead(request: "POST / HTTP/\(version)\r\nHost: a\r\n\(fields)\r\n")).request
+    private func request(_ headers: String, version: String = "1.1") throws -> RequestHead {
+        try #require(ParsedHead(request: "POST / HTTP/\(version)\r\nHost: a\r\n\(headers)\r\n")).request
     }
 
     private func response(_ head: String, to method: Method = .get) throws -> ResponseHead {
@@ -21,8 +21,8 @@ struct FramingTests {
             ("Transfer-Encoding: chunked\r\n", .chunked), ("TRANSFER-ENCODING:\tCHUNKED\t\r\n", .chunked),
         ]
     )
-    func requestFraming(_ fields: String, _ framing: RequestFraming) throws {
-        #expect(try request(fields).framing == framing)
+    func requestFraming(_ headers: String, _ framing: RequestFraming) throws {
+        #expect(try request(headers).framing == framing)
     }
 
     @Test(
@@ -36,15 +36,15 @@ struct FramingTests {
             ("1.0", "Connection: keep-alive, close\r\n", false), ("1.0", "Keep-Alive: 5\r\n", false),
         ]
     )
-    func requestKeepAlive(_ version: String, _ fields: String, _ keepAlive: Bool) throws {
-        #expect(try request(fields, version: version).keepAlive == keepAlive)
+    func requestKeepAlive(_ version: String, _ headers: String, _ keepAlive: Bool) throws {
+        #expect(try request(headers, version: version).keepAlive == keepAlive)
     }
 
     @Test("non-standard Connection options are header names")
     func connectionNames() throws {
-        #expect(try !request("Connection: close, keep-alive, Upgrade\r\n").connectionNamesFields)
-        #expect(try request("Connection: close, X-Mine\r\n").connectionNamesFields)
-        #expect(try response("HTTP/1.1 200 OK\r\nConnection: X-Mine\r\n").connectionNamesFields)
+        #expect(try !request("Connection: close, keep-alive, Upgrade\r\n").connectionListsHeaders)
+        #expect(try request("Connection: close, X-Mine\r\n").connectionListsHeaders)
+        #expect(try response("HTTP/1.1 200 OK\r\nConnection: X-Mine\r\n").connectionListsHeaders)
     }
 
     @Test("Expect requires HTTP/1.1")

@@ -12,8 +12,8 @@ struct HeaderEditsTests {
         return text(head.rewrittenRequest(changes: changes, dropsExpect: dropsExpect))
     }
 
-    private func fields(drop dropped: [String] = [], _ lines: (name: String, value: String)...) -> RequestChanges {
-        RequestChanges(fields: HeaderEdits(dropped: dropped, lines: lines), host: nil, path: nil)
+    private func headers(drop dropped: [String] = [], _ lines: (name: String, value: String)...) -> RequestChanges {
+        RequestChanges(headers: HeaderEdits(dropped: dropped, lines: lines), host: nil, path: nil)
     }
 
     @Test("* removes all headers except framing headers")
@@ -21,34 +21,34 @@ struct HeaderEditsTests {
         let dropped = "Cookie: a=b\r\nX-A: 1\r\nAuthorization: x\r\n"
         let request = "POST / HTTP/1.1\r\nHost: a\r\n\(dropped)Content-Length: 0\r\nAccept: */*\r\n\r\n"
         let expected = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\nX-B: 2\r\n\(forwarded)\r\n"
-        #expect(try rewritten(request, fields(drop: ["*"], ("X-B", "2"))) == expected)
+        #expect(try rewritten(request, headers(drop: ["*"], ("X-B", "2"))) == expected)
     }
 
     @Test("removal is case-insensitive and matches whole names")
     func drops() throws {
         let request = "GET / HTTP/1.1\r\nHost: a\r\nX-A: 1\r\nx-ab: 2\r\nX-a:3\r\nB: 4\r\n\r\n"
         let expected = "GET / HTTP/1.1\r\nHost: a\r\nx-ab: 2\r\nB: 4\r\n\(forwarded)\r\n"
-        #expect(try rewritten(request, fields(drop: ["x-A"])) == expected)
+        #expect(try rewritten(request, headers(drop: ["x-A"])) == expected)
         let long = String(repeating: "x", count: 70)
         let longer = "GET / HTTP/1.1\r\nHost: a\r\n\(long): 1\r\n\(long)y: 2\r\n\r\n"
         let kept = "GET / HTTP/1.1\r\nHost: a\r\n\(long)y: 2\r\n\(forwarded)\r\n"
-        #expect(try rewritten(longer, fields(drop: [long])) == kept)
+        #expect(try rewritten(longer, headers(drop: [long])) == kept)
     }
 
     @Test("added headers come last and cannot be removed by Connection")
     func adds() throws {
         let request = "GET / HTTP/1.1\r\nConnection: X-A\r\nHost: a\r\nX-A: 1\r\n\r\n"
         let expected = "GET / HTTP/1.1\r\nHost: a\r\nX-A: 2\r\nX-A: 3\r\n\(forwarded)\r\n"
-        #expect(try rewritten(request, fields(drop: ["x-a"], ("X-A", "2"), ("X-A", "3"))) == expected)
+        #expect(try rewritten(request, headers(drop: ["x-a"], ("X-A", "2"), ("X-A", "3"))) == expected)
     }
 
     @Test(
         "proxy-generated headers can be overridden individually",
         arguments: ["x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "via"]
     )
-    func ownFields(name: String) throws {
+    func ownHeaders(name: String) throws {
         let request = "GET / HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 1.1.1.1\r\n\r\n"
-        let written = try rewritten(request, fields(drop: [name], (name, "changed")))
+        let written = try rewritten(request, headers(drop: [name], (name, "changed")))
         let lines = written.split(separator: "\r\n").map { $0.lowercased() }
         #expect(lines.filter { $0.hasPrefix(name + ":") } == ["\(name): changed"])
         #expect(lines.count == 8)
@@ -62,7 +62,7 @@ struct HeaderEditsTests {
         ]
     )
     func paths(line: String, expected: String) throws {
-        let changes = RequestChanges(fields: nil, host: nil, path: PathRewrite(prefix: "/v1", replacing: "/api"))
+        let changes = RequestChanges(headers: nil, host: nil, path: PathRewrite(prefix: "/v1", replacing: "/api"))
         let host = "Host: a\r\n"
         #expect(try rewritten("\(line)\r\n\(host)\r\n", changes) == "\(expected)\r\n\(host)\(forwarded)\r\n")
     }
@@ -72,7 +72,7 @@ struct HeaderEditsTests {
         let host = String(repeating: "h", count: 250)
         let path = "/" + String(repeating: "p", count: 4_000)
         let changes = RequestChanges(
-            fields: HeaderEdits(dropped: [], lines: [("X", String(repeating: "v", count: 4_000))]),
+            headers: HeaderEdits(dropped: [], lines: [("X", String(repeating: "v", count: 4_000))]),
             host: host,
             path: PathRewrite(whole: path)
         )
@@ -87,7 +87,7 @@ struct HeaderEditsTests {
     func expectation() throws {
         let request = "PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n"
         let expected = "PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\(forwarded)\r\n"
-        #expect(try rewritten(request, fields(), dropsExpect: true) == expected)
+        #expect(try rewritten(request, headers(), dropsExpect: true) == expected)
     }
 
     @Test("responses change the same way, and keep their framing")

@@ -42,11 +42,11 @@ struct HeadFuzzTests {
     @Test("an accepted request is accepted again once rewritten, with the same framing")
     func requests() async throws {
         var accepted = 0
-        try await tryInputs(4_000) { maker in
-            let content = maker.mutated(latin1(maker.element(Self.requests)), changes: 3, pieces: Self.pieces)
+        try await checkProperty(4_000) { generator in
+            let content = generator.mutated(latin1(generator.element(Self.requests)), changes: 3, pieces: Self.pieces)
             guard let head = ParsedHead(request: content) else { return }
             accepted += 1
-            let bytes = head.rewrittenRequest(isPeerTrusted: maker.chance(50))
+            let bytes = head.rewrittenRequest(isPeerTrusted: generator.chance(50))
             try #require(isClean(bytes), "\(text(content).debugDescription)")
             let again = try #require(ParsedHead(request: bytes), "\(text(bytes).debugDescription)")
             try #require(again.parser.headLength == bytes.count)
@@ -54,11 +54,11 @@ struct HeadFuzzTests {
             try #require(again.request.method == head.request.method)
             try #require(again.text(again.request.query) == head.text(head.request.query))
             try #require(again.request.minorVersion == 1)
-            try #require(!again.request.connectionNamesFields && !again.request.hasUpgrade)
+            try #require(!again.request.connectionListsHeaders && !again.request.hasUpgrade)
             if !head.request.authority.isEmpty {
                 try #require(again.text(again.request.authority) == head.text(head.request.authority))
             }
-            let names = again.fields.map { $0[0].lowercased() }
+            let names = again.headers.map { $0[0].lowercased() }
             for name in ["connection", "keep-alive", "proxy-connection", "te", "upgrade"] {
                 try #require(!names.contains(name))
             }
@@ -69,8 +69,8 @@ struct HeadFuzzTests {
 
     @Test("an accepted response is accepted again once rewritten, with the same framing")
     func responses() async throws {
-        try await tryInputs(4_000) { maker in
-            let content = maker.mutated(latin1(maker.element(Self.responses)), changes: 3, pieces: Self.pieces)
+        try await checkProperty(4_000) { generator in
+            let content = generator.mutated(latin1(generator.element(Self.responses)), changes: 3, pieces: Self.pieces)
             guard let head = ParsedHead(response: content) else { return }
             let bytes = head.rewrittenResponse()
             try #require(isClean(bytes), "\(text(content).debugDescription)")
@@ -78,18 +78,18 @@ struct HeadFuzzTests {
             try #require(again.response.framing == head.response.framing)
             try #require(again.response.status == head.response.status)
             try #require(again.text(again.response.reason) == head.text(head.response.reason))
-            try #require(!again.response.connectionNamesFields && !again.response.hasUpgrade)
+            try #require(!again.response.connectionListsHeaders && !again.response.hasUpgrade)
         }
     }
 
     @Test("lenient parsing always yields a valid head")
-    func looseResponses() async throws {
+    func lenientResponses() async throws {
         var understood = 0
-        try await tryInputs(4_000) { maker in
-            let mutated = maker.mutated(latin1(maker.element(Self.responses)), changes: 3, pieces: Self.pieces)
+        try await checkProperty(4_000) { generator in
+            let mutated = generator.mutated(latin1(generator.element(Self.responses)), changes: 3, pieces: Self.pieces)
             let content = GuardedBytes(mutated)
             let (outcome, head) = withExtendedLifetime(content) {
-                HeadParser().parseLooseResponse(content.bytes, limits: generousLimits, requestMethod: .get)
+                HeadParser().parseLenientResponse(content.bytes, limits: generousLimits, requestMethod: .get)
             }
             guard case .complete(let length) = outcome else { return }
             understood += 1
@@ -103,12 +103,12 @@ struct HeadFuzzTests {
 
     @Test("a head parses the same whole or in parts")
     func pieces() async throws {
-        try await tryInputs(2_000) { maker in
-            let content = maker.mutated(latin1(maker.element(Self.requests)), changes: 2, pieces: Self.pieces)
+        try await checkProperty(2_000) { generator in
+            let content = generator.mutated(latin1(generator.element(Self.requests)), changes: 2, pieces: Self.pieces)
             let whole = requestOutcome(content)
             var available: [UInt8] = []
             var last = HeadParseResult.incomplete
-            for piece in maker.pieces(of: content) where last == .incomplete {
+            for piece in generator.randomChunks(of: content) where last == .incomplete {
                 available += piece
                 last = requestOutcome(available)
             }
@@ -120,8 +120,8 @@ struct HeadFuzzTests {
 
     @Test("random input causes no out-of-bounds reads")
     func noise() async throws {
-        try await tryInputs(5_000) { maker in
-            let content = maker.bytes(below: 64)
+        try await checkProperty(5_000) { generator in
+            let content = generator.bytes(below: 64)
             for outcome in [requestOutcome(content), responseOutcome(content)] {
                 let isHead = if case .complete = outcome { true } else { false }
                 try #require(!isHead, "\(content)")

@@ -3,13 +3,13 @@ import Testing
 
 @Suite("CDN-Loop tokens")
 struct CDNLoopTokenTests {
-    private let place = GuardedBytes(latin1(CDNLoopToken.place(node: "apus-1", listener: "web")))
+    private let prefix = GuardedBytes(latin1(CDNLoopToken.prefix(node: "apus-1", listener: "web")))
     private let pool = GuardedBytes(latin1("api"))
 
-    private func hasTaken(_ fields: String) throws -> Bool {
-        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
-        let mark = CDNLoopToken(place: place.bytes, pool: pool.bytes)
-        return withExtendedLifetime((place, pool)) { head.parser.hasTaken(mark, in: head.guarded.bytes) }
+    private func containsToken(_ headers: String) throws -> Bool {
+        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
+        let mark = CDNLoopToken(prefix: prefix.bytes, pool: pool.bytes)
+        return withExtendedLifetime((prefix, pool)) { head.parser.containsLoopToken(mark, in: head.guarded.bytes) }
     }
 
     @Test(
@@ -20,8 +20,8 @@ struct CDNLoopTokenTests {
             "CDN-Loop: a\r\nX: y\r\nCDN-Loop: apus-1;listener=web;pool=api\r\n",
         ]
     )
-    func loops(fields: String) throws {
-        #expect(try hasTaken(fields))
+    func loops(headers: String) throws {
+        #expect(try containsToken(headers))
     }
 
     @Test(
@@ -32,17 +32,17 @@ struct CDNLoopTokenTests {
             "CDN-Loop: apus-1\r\n", "CDN-Loop: ,\r\n", "X-Loop: apus-1;listener=web;pool=api\r\n",
         ]
     )
-    func others(fields: String) throws {
-        #expect(try !hasTaken(fields))
+    func others(headers: String) throws {
+        #expect(try !containsToken(headers))
     }
 
     @Test("the token is appended to existing ones, and Via is added only if configured")
     func written() throws {
         let request = "GET / HTTP/1.1\r\nConnection: cdn-loop\r\nHost: a\r\nCDN-Loop: other\r\nVia: 1.1 b\r\n\r\n"
         let head = try #require(ParsedHead(request: request))
-        let fields = try #require(ParsedHead(request: head.rewrittenRequest(via: "", isMarked: true))).fields
-        #expect(fields.filter { $0[0] == "CDN-Loop" }.map { $0[1] } == ["other", "apus-1;listener=web;pool=api"])
-        #expect(fields.filter { $0[0] == "Via" }.map { $0[1] } == ["1.1 b"])
+        let headers = try #require(ParsedHead(request: head.rewrittenRequest(via: "", isMarked: true))).headers
+        #expect(headers.filter { $0[0] == "CDN-Loop" }.map { $0[1] } == ["other", "apus-1;listener=web;pool=api"])
+        #expect(headers.filter { $0[0] == "Via" }.map { $0[1] } == ["1.1 b"])
     }
 
     @Test(
@@ -55,7 +55,7 @@ struct CDNLoopTokenTests {
     func maxForwards(value: String, number: UInt64?) throws {
         let head = try #require(ParsedHead(request: "TRACE / HTTP/1.1\r\nHost: a\r\nMax-Forwards: \(value)\r\n\r\n"))
         #expect(head.parser.maxForwards(in: head.guarded.bytes) == number)
-        let fields = try #require(ParsedHead(request: head.rewrittenRequest(maxForwards: number))).fields
-        #expect(fields.filter { $0[0] == "Max-Forwards" }.map { $0[1] } == [number.map { String($0) } ?? value])
+        let headers = try #require(ParsedHead(request: head.rewrittenRequest(maxForwards: number))).headers
+        #expect(headers.filter { $0[0] == "Max-Forwards" }.map { $0[1] } == [number.map { String($0) } ?? value])
     }
 }

@@ -16,11 +16,11 @@ struct MalformedHead: CustomTestStringConvertible, Sendable {
 
 /// Malformed or ambiguous requests.
 enum MalformedRequests {
-    static let all = lines + targets + hosts + fieldLines + framing + connection
+    static let all = lines + targets + hosts + headerLines + framing + connection
 
     /// A request that is valid except for the given header lines.
-    private static func with(_ fields: String, _ error: HeadParseError) -> MalformedHead {
-        MalformedHead("POST / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n\r\n", error)
+    private static func with(_ headers: String, _ error: HeadParseError) -> MalformedHead {
+        MalformedHead("POST / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n\r\n", error)
     }
 
     private static func line(_ line: String, _ error: HeadParseError) -> MalformedHead {
@@ -128,7 +128,7 @@ enum MalformedRequests {
             MalformedHead("GET http://a/ HTTP/1.1\r\nHost: b c\r\n\r\n", .malformedHost),
         ]
 
-    static let fieldLines: [MalformedHead] = [
+    static let headerLines: [MalformedHead] = [
         with(" folded", .foldedLine),
         with("\tfolded", .foldedLine),
         with("X: a\r\n b", .foldedLine),
@@ -140,25 +140,25 @@ enum MalformedRequests {
         with("Content-Length : 5", .spaceBeforeColon),
         with("Transfer-Encoding : chunked", .spaceBeforeColon),
         with("X Y: a", .spaceBeforeColon),
-        with(": a", .malformedFieldName),
-        with(":", .malformedFieldName),
-        with("X", .malformedFieldName),
-        with("X(: a", .malformedFieldName),
-        with("X\u{0}: a", .malformedFieldName),
-        with("X\u{E9}: a", .malformedFieldName),
-        with("X@Y: a", .malformedFieldName),
-        with("\u{0}", .malformedFieldName),
-        with("[X]: a", .malformedFieldName),
-        with("\"X\": a", .malformedFieldName),
-        with("X: a\u{0}b", .malformedFieldValue),
-        with("X: \u{0}", .malformedFieldValue),
-        with("X: \u{1}", .malformedFieldValue),
-        with("X: a\u{8}", .malformedFieldValue),
-        with("X: a\u{B}b", .malformedFieldValue),
-        with("X: a\u{C}", .malformedFieldValue),
-        with("X: a\u{1B}[m", .malformedFieldValue),
-        with("X: \u{1F}", .malformedFieldValue),
-        with("X: abcdefgh\u{7F}", .malformedFieldValue),
+        with(": a", .malformedHeaderName),
+        with(":", .malformedHeaderName),
+        with("X", .malformedHeaderName),
+        with("X(: a", .malformedHeaderName),
+        with("X\u{0}: a", .malformedHeaderName),
+        with("X\u{E9}: a", .malformedHeaderName),
+        with("X@Y: a", .malformedHeaderName),
+        with("\u{0}", .malformedHeaderName),
+        with("[X]: a", .malformedHeaderName),
+        with("\"X\": a", .malformedHeaderName),
+        with("X: a\u{0}b", .malformedHeaderValue),
+        with("X: \u{0}", .malformedHeaderValue),
+        with("X: \u{1}", .malformedHeaderValue),
+        with("X: a\u{8}", .malformedHeaderValue),
+        with("X: a\u{B}b", .malformedHeaderValue),
+        with("X: a\u{C}", .malformedHeaderValue),
+        with("X: a\u{1B}[m", .malformedHeaderValue),
+        with("X: \u{1F}", .malformedHeaderValue),
+        with("X: abcdefgh\u{7F}", .malformedHeaderValue),
         with("X: a\nY: b", .bareLineFeed),
         with("X: a\n", .bareLineFeed),
         with("X\n: a", .bareLineFeed),
@@ -167,7 +167,7 @@ enum MalformedRequests {
         with("X: a\rb", .bareCarriageReturn),
         with("X: a\r\rb", .bareCarriageReturn),
         with("X: a\r\r", .bareCarriageReturn),
-        with("X\r: a", .malformedFieldName),
+        with("X\r: a", .malformedHeaderName),
         with("\rX: a", .bareCarriageReturn),
         MalformedHead("GET / HTTP/1.1\r\nHost: a\r\n\rX: a\r\n\r\n", .bareCarriageReturn),
     ]
@@ -216,7 +216,7 @@ enum MalformedRequests {
         with("Transfer-Encoding: chunked;a=b", .malformedTransferEncoding),
         with("Transfer-Encoding: chunked chunked", .malformedTransferEncoding),
         with("Transfer-Encoding: \"chunked\"", .malformedTransferEncoding),
-        with("Transfer-Encoding: \u{B}chunked", .malformedFieldValue),
+        with("Transfer-Encoding: \u{B}chunked", .malformedHeaderValue),
         with("Transfer-Encoding: gzip, chunked", .transferCodingUnsupported),
         with("Transfer-Encoding: identity, chunked", .transferCodingUnsupported),
         with("Transfer-Encoding: gzip\r\nTransfer-Encoding: chunked", .transferCodingUnsupported),

@@ -2,8 +2,8 @@ import HTTPWire
 
 /// Malformed or ambiguous responses.
 enum MalformedResponses {
-    private static func with(_ fields: String, _ error: HeadParseError) -> MalformedHead {
-        MalformedHead("HTTP/1.1 200 OK\r\n\(fields)\r\n\r\n", error)
+    private static func with(_ headers: String, _ error: HeadParseError) -> MalformedHead {
+        MalformedHead("HTTP/1.1 200 OK\r\n\(headers)\r\n\r\n", error)
     }
 
     private static func line(_ line: String, _ error: HeadParseError = .malformedStatusLine) -> MalformedHead {
@@ -58,11 +58,11 @@ enum MalformedResponses {
         ),
         with("X : y", .spaceBeforeColon),
         with("X: y\r\n z", .foldedLine),
-        with(": y", .malformedFieldName),
-        with("X: a\u{0}", .malformedFieldValue),
+        with(": y", .malformedHeaderName),
+        with("X: a\u{0}", .malformedHeaderValue),
         with("X: a\nY: b", .bareLineFeed),
         with("X: a\rb", .bareCarriageReturn),
-        with("Set-Cookie: a=b\u{0B}", .malformedFieldValue),
+        with("Set-Cookie: a=b\u{0B}", .malformedHeaderValue),
         with("Connection: a b", .malformedConnection),
     ]
 }

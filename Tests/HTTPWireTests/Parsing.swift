@@ -2,7 +2,7 @@ import Base
 import HTTPWire
 
 /// Limits far above anything in these tests.
-let generousLimits = HeadLimits(headerSize: 65536, headerFields: 200)
+let generousLimits = HeadLimits(headerSize: 65536, headerCount: 200)
 
 /// Parses a request alone in guarded memory.
 func requestOutcome(_ content: [UInt8], limits: HeadLimits = generousLimits) -> HeadParseResult {
@@ -54,8 +54,8 @@ final class ParsedHead {
     }
 
     /// Calls a closure with the parser and the head's bytes.
-    func ask<Result>(_ question: (HeadParser, UnsafeRawBufferPointer) -> Result) -> Result {
-        withExtendedLifetime(guarded) { question(parser, guarded.bytes) }
+    func withParser<Result>(_ body: (HeadParser, UnsafeRawBufferPointer) -> Result) -> Result {
+        withExtendedLifetime(guarded) { body(parser, guarded.bytes) }
     }
 
     var request: RequestHead { parser.request }
@@ -65,8 +65,8 @@ final class ParsedHead {
     func text(_ range: ByteRange) -> String { HTTPWireTests.text(range.slice(of: guarded.bytes)) }
 
     /// All headers, as pairs of name and value.
-    var fields: [[String]] {
-        (0..<parser.fieldCount).map { [text(parser.field($0).name), text(parser.field($0).value)] }
+    var headers: [[String]] {
+        (0..<parser.headerCount).map { [text(parser.header($0).name), text(parser.header($0).value)] }
     }
 
     /// The request as a backend gets it, written into memory that has exactly the computed size.
@@ -93,8 +93,8 @@ final class ParsedHead {
         ]
         let parts = texts.map { GuardedBytes(latin1($0)) }
         var sender = RequestClient(address: IPAddress(client), isSecure: scheme == "https")
-        sender.trust = trust
-        if isPeerTrusted { sender.trust.formUnion(asksForCertificates ? .forwarded : [.forwarded, .certificate]) }
+        sender.trustedHeaders = trust
+        if isPeerTrusted { sender.trustedHeaders.formUnion(asksForCertificates ? .forwarded : [.forwarded, .certificate]) }
         var rewrite = RequestRewrite(
             client: sender,
             clientAddress: parts[0].bytes,
@@ -104,22 +104,22 @@ final class ParsedHead {
             clientCertificate: parts[4].bytes
         )
         rewrite.peerAddress = parts[1].bytes
-        if !sender.trust.isEmpty {
+        if !sender.trustedHeaders.isEmpty {
             let nobody = AddressSet()
             let told = ForwardedClientResolver.client(parser, in: guarded.bytes, peer: sender, trusted: nobody)
-            rewrite.client.forwardedPort = told.forwardedPort
+            rewrite.client.forwardedHostPort = told.forwardedHostPort
             if let host = ForwardedClientResolver.host(parser, in: guarded.bytes, trusted: nobody) {
                 rewrite.forwardedHost = host
             }
         }
         rewrite.cookie = cookie
-        if !ownCookie.isEmpty { rewrite.ownCookie = parts[7].bytes }
+        if !ownCookie.isEmpty { rewrite.internalCookie = parts[7].bytes }
         rewrite.changes = changes
         rewrite.dropsExpect = dropsExpect
-        rewrite.loopMark = isMarked ? CDNLoopToken(place: parts[5].bytes, pool: parts[6].bytes) : nil
+        rewrite.loopToken = isMarked ? CDNLoopToken(prefix: parts[5].bytes, pool: parts[6].bytes) : nil
         rewrite.maxForwards = maxForwards
         return withExtendedLifetime(parts) {
-            written(atMost: parser.requestRewriteBound(rewrite)) {
+            written(atMost: parser.rewrittenRequestSizeMax(rewrite)) {
                 parser.writeRequest(guarded.bytes, rewrite, into: $0)
             }
         }
@@ -131,7 +131,7 @@ final class ParsedHead {
         connection: DownstreamConnectionHeader = .none,
         changes: HeaderEdits? = nil
     ) -> [UInt8] {
-        written(atMost: parser.responseRewriteBound(changes: changes)) {
+        written(atMost: parser.rewrittenResponseSizeMax(changes: changes)) {
             parser.writeResponse(
                 guarded.bytes,
                 framing: framing,
@@ -146,7 +146,7 @@ final class ParsedHead {
     func rewrittenResponse(strictTransport: String, changes: HeaderEdits? = nil) -> [UInt8] {
         let value = GuardedBytes(latin1(strictTransport))
         return withExtendedLifetime(value) {
-            written(atMost: parser.responseRewriteBound(changes: changes, strictTransport: value.bytes)) {
+            written(atMost: parser.rewrittenResponseSizeMax(changes: changes, strictTransport: value.bytes)) {
                 parser.writeResponse(
                     guarded.bytes,
                     framing: .asIs,

@@ -41,8 +41,8 @@ struct PathFuzzTests {
 
     @Test("dot segments are resolved as RFC 3986 says, and never lead to two slashes at the beginning")
     func dotSegments() async throws {
-        try await tryInputs(4_000) { maker in
-            let path = "/" + maker.text(of: Self.pieces, below: 10)
+        try await checkProperty(4_000) { generator in
+            let path = "/" + generator.text(of: Self.pieces, below: 10)
             guard let found = resolved(path) else { return }
             try #require(found.hasPrefix("/") && !hasDotSegments(found), "\(path)")
             if !hasDotSegments(path) { try #require(found == path) }
@@ -88,10 +88,10 @@ struct PathFuzzTests {
     @Test("normalization matches the reference, and unambiguous paths have no .. segment")
     func comparison() async throws {
         var clear = 0
-        try await tryInputs(4_000) { maker in
-            let path = Array(("/" + maker.text(of: Self.pieces, below: 10)).utf8)
+        try await checkProperty(4_000) { generator in
+            let path = Array(("/" + generator.text(of: Self.pieces, below: 10)).utf8)
             let (found, isPlain, isClear) = withGuardedBytes(path) { bytes in
-                (RequestPath.compared(bytes), RequestPath.isPlain(bytes), RequestPath.isClear(bytes))
+                (RequestPath.normalized(bytes), RequestPath.isNormalized(bytes), RequestPath.isUnambiguous(bytes))
             }
             try #require(found == compared(path), "\(text(path))")
             if isPlain { try #require(found == path && isClear, "\(text(path))") }

@@ -65,7 +65,7 @@ struct RequestRewriteTests {
     }
 
     @Test("Connection cannot remove framing or routing headers")
-    func protectedFields() throws {
+    func protectedHeaders() throws {
         let request = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\nExpect: 100-continue\r\n"
         let names = "Connection: Host, Content-Length, Transfer-Encoding, Expect, X-Forwarded-Host, Via\r\n"
         #expect(try rewritten(request + names + "\r\n") == request + forwarded + "\r\n")
@@ -76,16 +76,16 @@ struct RequestRewriteTests {
     @Test("framing is written once, in one form")
     func framing() throws {
         let line = "POST / HTTP/1.1\r\nHost: a\r\n"
-        for fields in [
+        for headers in [
             "Content-Length: 5\r\nX: y\r\nContent-Length: 5\r\n", "Content-Length: 5, 5\r\nX: y\r\n",
             "Content-Length: 005\r\nX: y\r\n",
         ] {
-            #expect(try rewritten(line + fields + "\r\n") == line + "X: y\r\nContent-Length: 5\r\n\(forwarded)\r\n")
+            #expect(try rewritten(line + headers + "\r\n") == line + "X: y\r\nContent-Length: 5\r\n\(forwarded)\r\n")
         }
         for length in ["0", "9", "10", "4611686018427387904"] {
-            let fields = "Content-Length: \(length)\r\n"
-            #expect(try rewritten(line + fields + "\r\n") == line + fields + forwarded + "\r\n")
-            #expect(try rewritten(line + fields + fields + "\r\n") == line + fields + forwarded + "\r\n")
+            let headers = "Content-Length: \(length)\r\n"
+            #expect(try rewritten(line + headers + "\r\n") == line + headers + forwarded + "\r\n")
+            #expect(try rewritten(line + headers + headers + "\r\n") == line + headers + forwarded + "\r\n")
         }
         let chunked = line + "Transfer-Encoding: chunked\r\n" + forwarded + "\r\n"
         #expect(try rewritten(line + "transfer-encoding:\tChunked \r\n\r\n") == chunked)
@@ -137,9 +137,9 @@ struct RequestRewriteTests {
 
     @Test("Expect stays, but not for an HTTP/1.0 client")
     func expectation() throws {
-        let fields = "Host: a\r\nExpect: 100-continue\r\n"
-        #expect(try rewritten("PUT / HTTP/1.1\r\n\(fields)\r\n") == "PUT / HTTP/1.1\r\n\(fields)\(forwarded)\r\n")
-        #expect(try rewritten("PUT / HTTP/1.0\r\n\(fields)\r\n") == "PUT / HTTP/1.1\r\nHost: a\r\n\(forwarded)\r\n")
+        let headers = "Host: a\r\nExpect: 100-continue\r\n"
+        #expect(try rewritten("PUT / HTTP/1.1\r\n\(headers)\r\n") == "PUT / HTTP/1.1\r\n\(headers)\(forwarded)\r\n")
+        #expect(try rewritten("PUT / HTTP/1.0\r\n\(headers)\r\n") == "PUT / HTTP/1.1\r\nHost: a\r\n\(forwarded)\r\n")
     }
 
     @Test("a backend can be asked to close")

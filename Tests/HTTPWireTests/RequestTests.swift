@@ -20,10 +20,10 @@ struct RequestTests {
         #expect(request.hasQuery)
         #expect(head.text(request.authority) == "api.example.com:8080")
         #expect(head.text(request.host) == "api.example.com")
-        #expect(request.hostFieldIndex == 0)
+        #expect(request.hostHeaderIndex == 0)
         #expect(request.minorVersion == 1)
-        #expect(head.fields == [["Host", "api.example.com:8080"], ["X-Empty", ""], ["A", "b, c"]])
-        #expect(head.text(head.parser.field(2).line) == "A: b, c\r\n")
+        #expect(head.headers == [["Host", "api.example.com:8080"], ["X-Empty", ""], ["A", "b, c"]])
+        #expect(head.text(head.parser.header(2).line) == "A: b, c\r\n")
     }
 
     @Test(
@@ -171,7 +171,7 @@ struct RequestTests {
 
     private func classified(_ name: String) throws -> KnownHeader {
         let head = try #require(ParsedHead(response: "HTTP/1.1 200 OK\r\n\(name): \(validValue(name))\r\n\r\n"))
-        return head.parser.field(0).known
+        return head.parser.header(0).known
     }
 
     private func validValue(_ name: String) -> String {
@@ -197,12 +197,12 @@ struct RequestTests {
     ]
 
     @Test("a header is found by its name")
-    func firstField() throws {
+    func firstHeader() throws {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nX-A: 1\r\nx-a: 2\r\nX-B: 3\r\n\r\n"))
         let name = GuardedBytes(latin1("x-a"))
-        #expect(head.parser.firstField(named: name.bytes, in: head.guarded.bytes) == 1)
-        #expect(head.parser.firstField(named: name.bytes, in: head.guarded.bytes, from: 2) == 2)
-        #expect(head.parser.firstField(named: name.bytes, in: head.guarded.bytes, from: 3) == nil)
-        #expect(head.parser.firstField(named: name.bytes, in: head.guarded.bytes, from: 9) == nil)
+        #expect(head.parser.firstHeaderIndex(named: name.bytes, in: head.guarded.bytes) == 1)
+        #expect(head.parser.firstHeaderIndex(named: name.bytes, in: head.guarded.bytes, from: 2) == 2)
+        #expect(head.parser.firstHeaderIndex(named: name.bytes, in: head.guarded.bytes, from: 3) == nil)
+        #expect(head.parser.firstHeaderIndex(named: name.bytes, in: head.guarded.bytes, from: 9) == nil)
     }
 }

@@ -79,8 +79,8 @@ struct ResponseRewriteTests {
         [DownstreamFraming.asIs, .chunked, .untilClose, .noBody]
     )
     func bodiless(_ status: String, _ framing: DownstreamFraming) throws {
-        for field in ["Content-Length: 5", "Transfer-Encoding: chunked"] {
-            let written = try rewritten("HTTP/1.1 \(status)\r\n\(field)\r\nLink: x\r\n\r\n", framing)
+        for header in ["Content-Length: 5", "Transfer-Encoding: chunked"] {
+            let written = try rewritten("HTTP/1.1 \(status)\r\n\(header)\r\nLink: x\r\n\r\n", framing)
             #expect(written == "HTTP/1.1 \(status)\r\nLink: x\r\n\r\n")
         }
     }

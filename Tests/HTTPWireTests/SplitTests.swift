@@ -30,7 +30,7 @@ struct SplitTests {
     }
 
     @Test("once a prefix is rejected, every longer input is too")
-    func refusalIsFinal() {
+    func rejectionIsFinal() {
         for head in MalformedRequests.all {
             let content = latin1(head.content)
             var hasFailed = false
@@ -78,7 +78,7 @@ struct SplitTests {
         }
         #expect(!asks(15, 20, generousLimits))
         #expect(asks(15, 21, generousLimits))
-        #expect(asks(15, 18, HeadLimits(headerSize: 18, headerFields: 1)))
+        #expect(asks(15, 18, HeadLimits(headerSize: 18, headerCount: 1)))
     }
 
     @Test("empty input is incomplete")

@@ -4,13 +4,13 @@ import Testing
 @Suite("TLS-related headers")
 struct TLSHeaderTests {
     private func rewritten(
-        _ fields: String,
+        _ headers: String,
         isPeerTrusted: Bool = false,
         asksForCertificates: Bool = false,
         changes: RequestChanges? = nil,
         certificate: String = ""
     ) throws -> String {
-        let parsed = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
+        let parsed = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
         return text(
             parsed.rewrittenRequest(
                 scheme: "https",
@@ -32,23 +32,23 @@ struct TLSHeaderTests {
     )
     func clientCertificate(name: String) throws {
         let kept = "GET / HTTP/1.1\r\nHost: a\r\nA: 1\r\nB: 2\r\n" + forwarded
-        let fields = "A: 1\r\n\(name): Subject=root\r\nB: 2\r\n\(name): more\r\n"
-        #expect(try rewritten(fields) == kept + "Via: 1.1 apus\r\n\r\n")
+        let headers = "A: 1\r\n\(name): Subject=root\r\nB: 2\r\n\(name): more\r\n"
+        #expect(try rewritten(headers) == kept + "Via: 1.1 apus\r\n\r\n")
         let certificate = String(repeating: "Hash=1;", count: 300)
         #expect(
-            try rewritten(fields, certificate: certificate)
+            try rewritten(headers, certificate: certificate)
                 == kept + "X-Forwarded-Client-Cert: \(certificate)\r\nVia: 1.1 apus\r\n\r\n"
         )
     }
 
     @Test("a trusted proxy's certificate header is kept unless this node requests certificates")
     func trustedProxy() throws {
-        let field = "x-forwarded-client-cert: Hash=1\r\n"
-        let kept = try rewritten(field, isPeerTrusted: true)
-        #expect(kept.contains("\r\n" + field))
-        let dropped = try rewritten(field, isPeerTrusted: true, asksForCertificates: true)
+        let header = "x-forwarded-client-cert: Hash=1\r\n"
+        let kept = try rewritten(header, isPeerTrusted: true)
+        #expect(kept.contains("\r\n" + header))
+        let dropped = try rewritten(header, isPeerTrusted: true, asksForCertificates: true)
         #expect(!dropped.lowercased().contains("client-cert"))
-        let own = try rewritten(field, isPeerTrusted: true, asksForCertificates: true, certificate: "Hash=2")
+        let own = try rewritten(header, isPeerTrusted: true, asksForCertificates: true, certificate: "Hash=2")
         #expect(own.contains("\r\nX-Forwarded-Client-Cert: Hash=2\r\n") && !own.contains("Hash=1"))
     }
 
@@ -56,8 +56,8 @@ struct TLSHeaderTests {
     func changed(isPeerTrusted: Bool) throws {
         let set = HeaderEdits(dropped: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
         let other = HeaderEdits(dropped: ["x-other"], lines: [])
-        func seen(_ fields: HeaderEdits) throws -> [Substring] {
-            let changes = RequestChanges(fields: fields, host: nil, path: nil)
+        func seen(_ headers: HeaderEdits) throws -> [Substring] {
+            let changes = RequestChanges(headers: headers, host: nil, path: nil)
             return try rewritten(
                 "X-Forwarded-Client-Cert: Hash=1\r\n",
                 isPeerTrusted: isPeerTrusted,
@@ -105,9 +105,9 @@ struct TLSHeaderTests {
 
     @Test("edits report whether they modify Strict-Transport-Security")
     func concernsStrictTransport() {
-        #expect(HeaderEdits(dropped: ["STRICT-transport-security"], lines: []).concernStrictTransport)
-        #expect(HeaderEdits(dropped: [], lines: [("Strict-Transport-Security", "x")]).concernStrictTransport)
-        #expect(!HeaderEdits(dropped: ["a"], lines: [("strict-transport", "x")]).concernStrictTransport)
+        #expect(HeaderEdits(dropped: ["STRICT-transport-security"], lines: []).modifiesHSTS)
+        #expect(HeaderEdits(dropped: [], lines: [("Strict-Transport-Security", "x")]).modifiesHSTS)
+        #expect(!HeaderEdits(dropped: ["a"], lines: [("strict-transport", "x")]).modifiesHSTS)
     }
 
     @Test(

@@ -6,8 +6,8 @@ struct TraceHeaderTests {
     private let context = GuardedBytes(latin1("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
 
     /// The rewritten request, in a buffer of exactly the computed bound.
-    private func written(_ fields: String, dropsState: Bool = false, changes: RequestChanges? = nil) throws -> String {
-        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
+    private func written(_ headers: String, dropsState: Bool = false, changes: RequestChanges? = nil) throws -> String {
+        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
         let address = GuardedBytes(latin1("203.0.113.7"))
         return withExtendedLifetime((self.context, address)) {
             let none = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -21,7 +21,7 @@ struct TraceHeaderTests {
             rewrite.dropsTraceState = dropsState
             rewrite.changes = changes
             let memory = UnsafeMutableRawBufferPointer.allocate(
-                byteCount: head.parser.requestRewriteBound(rewrite),
+                byteCount: head.parser.rewrittenRequestSizeMax(rewrite),
                 alignment: 1
             )
             defer { memory.deallocate() }
@@ -40,8 +40,8 @@ struct TraceHeaderTests {
 
     @Test("a route that removes traceparent takes precedence")
     func removed() throws {
-        let fields = HeaderEdits(dropped: ["traceparent"], lines: [])
-        let changes = RequestChanges(fields: fields, host: nil, path: nil, prefix: "")
+        let headers = HeaderEdits(dropped: ["traceparent"], lines: [])
+        let changes = RequestChanges(headers: headers, host: nil, path: nil, prefix: "")
         #expect(try !written("traceparent: x\r\n", changes: changes).contains("traceparent"))
     }
 }

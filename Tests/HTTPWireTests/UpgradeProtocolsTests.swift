@@ -3,9 +3,9 @@ import Testing
 
 @Suite("Protocol upgrades")
 struct UpgradeProtocolsTests {
-    private func wanted(_ fields: String, of names: [String], line: String = "GET / HTTP/1.1") throws -> String? {
-        let head = try #require(ParsedHead(request: "\(line)\r\nHost: a\r\n\(fields)\r\n"))
-        return UpgradeProtocols(names).wanted(by: head.parser, in: head.guarded.bytes).map { head.text($0) }
+    private func wanted(_ headers: String, of names: [String], line: String = "GET / HTTP/1.1") throws -> String? {
+        let head = try #require(ParsedHead(request: "\(line)\r\nHost: a\r\n\(headers)\r\n"))
+        return UpgradeProtocols(names).requested(by: head.parser, in: head.guarded.bytes).map { head.text($0) }
     }
 
     @Test(
@@ -17,20 +17,20 @@ struct UpgradeProtocolsTests {
         ] as [(String, String?)]
     )
     func first(_ value: String, _ expected: String?) throws {
-        let fields = "Connection: Upgrade\r\nUpgrade: \(value)\r\n"
-        #expect(try wanted(fields, of: ["websocket", "Chat/2"]) == expected)
-        #expect(try wanted(fields, of: []) == nil)
+        let headers = "Connection: Upgrade\r\nUpgrade: \(value)\r\n"
+        #expect(try wanted(headers, of: ["websocket", "Chat/2"]) == expected)
+        #expect(try wanted(headers, of: []) == nil)
     }
 
     @Test("an upgrade request has no body, and WebSocket requires GET")
     func requests() throws {
-        let fields = "Connection: Upgrade\r\nUpgrade: websocket, chat\r\n"
+        let headers = "Connection: Upgrade\r\nUpgrade: websocket, chat\r\n"
         let names = ["websocket", "chat"]
-        #expect(try wanted(fields, of: names, line: "POST / HTTP/1.1") == "chat")
-        #expect(try wanted(fields, of: names, line: "GET / HTTP/1.0") == nil)
-        #expect(try wanted(fields + "Content-Length: 0\r\n", of: names) == "websocket")
-        #expect(try wanted(fields + "Content-Length: 1\r\n", of: names) == nil)
-        #expect(try wanted(fields + "Transfer-Encoding: chunked\r\n", of: names) == nil)
+        #expect(try wanted(headers, of: names, line: "POST / HTTP/1.1") == "chat")
+        #expect(try wanted(headers, of: names, line: "GET / HTTP/1.0") == nil)
+        #expect(try wanted(headers + "Content-Length: 0\r\n", of: names) == "websocket")
+        #expect(try wanted(headers + "Content-Length: 1\r\n", of: names) == nil)
+        #expect(try wanted(headers + "Transfer-Encoding: chunked\r\n", of: names) == nil)
         #expect(try wanted("Upgrade: websocket\r\n", of: names) == nil)
     }
 
@@ -44,9 +44,9 @@ struct UpgradeProtocolsTests {
             ("Connection: upgrade", false),
         ]
     )
-    func answers(_ fields: String, _ isGood: Bool) throws {
-        let head = try #require(ParsedHead(response: "HTTP/1.1 101 Switching Protocols\r\n\(fields)\r\n\r\n"))
+    func responses(_ headers: String, _ isGood: Bool) throws {
+        let head = try #require(ParsedHead(response: "HTTP/1.1 101 Switching Protocols\r\n\(headers)\r\n\r\n"))
         let name = GuardedBytes(latin1("websocket"))
-        #expect(head.parser.changes(to: name.bytes, in: head.guarded.bytes) == isGood)
+        #expect(head.parser.upgrades(to: name.bytes, in: head.guarded.bytes) == isGood)
     }
 }

@@ -30,8 +30,8 @@ struct OpenSSLTestCA {
             "-out",
             self.certificate,
         ]
-        let above = parent.map { ["-CA", $0.certificate, "-CAkey", $0.key] } ?? []
-        let made = try ExternalProgram(words: words + above).end()
+        let parentArguments = parent.map { ["-CA", $0.certificate, "-CAkey", $0.key] } ?? []
+        let made = try ExternalProgram(command: words + parentArguments).waitForExit()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
     }
 
@@ -81,7 +81,7 @@ struct OpenSSLTestCA {
             "-out",
             "\(issued.certificate).new",
         ]
-        let made = try ExternalProgram(words: words + ["-newkey"] + key + alternatives).end()
+        let made = try ExternalProgram(command: words + ["-newkey"] + key + alternatives).waitForExit()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
         // Replaced in one step, so that no reader sees an incomplete file.
         rename("\(issued.key).new", issued.key)
@@ -115,7 +115,7 @@ struct OpenSSLTestCA {
             openssl ca -batch -notext -config \(configuration) -cert \(self.certificate) -keyfile \(self.key) \
                 -in \(base).csr -out \(base).pem -enddate $(date -u -d '+\(seconds) seconds' +%Y%m%d%H%M%SZ)
             """
-        let made = try ExternalProgram("sh", "-c", script).end()
+        let made = try ExternalProgram("sh", "-c", script).waitForExit()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
         return Issued(certificate: "\(base).pem", key: "\(base).key")
     }
@@ -131,7 +131,7 @@ struct OpenSSLTestCA {
         let command = "openssl ca -config \(configuration) -cert \(self.certificate) -keyfile \(self.key)"
         let commands = revoked.map { "\(command) -revoke \($0.certificate)" }
         let last = "\(command) -gencrl -crlsec \(seconds) -out \(base).new"
-        let made = try ExternalProgram("sh", "-c", (["set -e"] + commands + [last]).joined(separator: "\n")).end()
+        let made = try ExternalProgram("sh", "-c", (["set -e"] + commands + [last]).joined(separator: "\n")).waitForExit()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
         rename("\(base).new", "\(base).pem")
         return "\(base).pem"

@@ -22,8 +22,8 @@ struct Client: Sendable {
     }
 
     /// Sends a GET request and reads its response.
-    func get(_ path: String = "/", _ fields: String...) throws -> Message {
-        try exchange(Request.get(path, fields.joined(separator: "\r\n")))
+    func get(_ path: String = "/", _ headers: String...) throws -> Message {
+        try exchange(Request.get(path, headers.joined(separator: "\r\n")))
     }
 
     /// Whether the connection ends without another byte.
@@ -36,8 +36,8 @@ struct Client: Sendable {
 
 /// Builds raw HTTP requests.
 enum Request {
-    static func get(_ path: String = "/", _ fields: String = "") -> String {
-        "GET \(path) HTTP/1.1\r\nHost: a.example\r\n\(fields)\(fields.isEmpty ? "" : "\r\n")\r\n"
+    static func get(_ path: String = "/", _ headers: String = "") -> String {
+        "GET \(path) HTTP/1.1\r\nHost: a.example\r\n\(headers)\(headers.isEmpty ? "" : "\r\n")\r\n"
     }
 
     static func with(_ method: String, _ path: String = "/", body: String) -> String {
@@ -50,11 +50,11 @@ enum RawResponse {
     /// The head of a response with a chunked body.
     static let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 
-    static func ok(_ body: String = "ok", _ fields: String = "") -> String {
-        status("200 OK", body, fields)
+    static func ok(_ body: String = "ok", _ headers: String = "") -> String {
+        status("200 OK", body, headers)
     }
 
-    static func status(_ line: String, _ body: String = "", _ fields: String = "") -> String {
-        "HTTP/1.1 \(line)\r\nContent-Length: \(body.utf8.count)\r\n\(fields)\(fields.isEmpty ? "" : "\r\n")\r\n\(body)"
+    static func status(_ line: String, _ body: String = "", _ headers: String = "") -> String {
+        "HTTP/1.1 \(line)\r\nContent-Length: \(body.utf8.count)\r\n\(headers)\(headers.isEmpty ? "" : "\r\n")\r\n\(body)"
     }
 }

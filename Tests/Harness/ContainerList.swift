@@ -27,13 +27,13 @@ final class FakeContainerSource: Sendable {
             return ConfigurationFragment(origin: "container \(container.key)", created: index, tree: tree)
         }
         state.update { state in
-            state.containers.parts = FragmentTable(parts)
+            state.containers.fragments = FragmentTable(parts)
             for listener in state.listeners { listener.yield(state.containers) }
         }
     }
 
     /// Simulates a Docker engine failure.
-    func fail(_ reason: String) { state.update { $0.containers.trouble = reason } }
+    func fail(_ reason: String) { state.update { $0.containers.watchError = reason } }
 
     /// The stream of states that a node subscribes to.
     @Sendable func watch(_: DockerSource) -> AsyncStream<SourceState> {

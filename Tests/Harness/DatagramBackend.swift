@@ -22,7 +22,7 @@ final class DatagramBackend: Sendable {
     init(
         _ name: String,
         at endpoint: Endpoint = .ip("127.0.0.1", port: 0),
-        answers: @escaping @Sendable (String) throws -> [String]
+        responses: @escaping @Sendable (String) throws -> [String]
     ) throws {
         self.name = name
         let socket = try DatagramSocket(at: endpoint)
@@ -33,7 +33,7 @@ final class DatagramBackend: Sendable {
                 guard let (text, sender, size) = try? socket.receiveFrom(), !isStopped.now else { continue }
                 let port = withUnsafeBytes(of: sender) { Int($0[2]) << 8 | Int($0[3]) }
                 requests.update { $0.append(Request(text: text, port: port)) }
-                for answer in (try? answers(text)) ?? [] { socket.send(answer, to: sender, size: size) }
+                for response in (try? responses(text)) ?? [] { socket.send(response, to: sender, size: size) }
             }
         }
     }

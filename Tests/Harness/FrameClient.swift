@@ -4,19 +4,19 @@ import TestSupport
 /// The parts of a message received on one stream.
 struct ReceivedHTTP2Message {
     var interim: [TestHeaderList] = []
-    var fields: TestHeaderList?
+    var headers: TestHeaderList?
     var body: [UInt8] = []
     var trailers: TestHeaderList?
     /// The code that the stream was reset with.
     var reset: Int?
     /// Whether the stream has ended, and whether it ended with its first header section.
     var isComplete = false
-    var isAlone = false
+    var isHeadersOnly = false
 
     var status: Int { self[":status"].flatMap { Int($0) } ?? 0 }
     var text: String { String(decoding: self.body, as: UTF8.self) }
 
-    subscript(name: String) -> String? { self.fields?.first(name: name) }
+    subscript(name: String) -> String? { self.headers?.first(name: name) }
 }
 
 /// An HTTP/2 client or backend that sends raw frames.
@@ -28,11 +28,11 @@ final class RawHTTP2Peer {
     let stream: ByteStream
     private let decoder = TestHPACKDecoder()
     /// The names of all headers received as never-indexed.
-    var secretNames: [String] { self.decoder.secretNames }
+    var neverIndexedNames: [String] { self.decoder.neverIndexedNames }
     /// The header block fragments received so far.
     private var block: [UInt8] = []
     private var isLastSection = false
-    private var answers: [Int: ReceivedHTTP2Message] = [:]
+    private var responses: [Int: ReceivedHTTP2Message] = [:]
     private var nextStream = 1
     /// The GOAWAY frames received.
     private(set) var goAways: [(last: Int, code: Int)] = []
@@ -41,10 +41,10 @@ final class RawHTTP2Peer {
     private(set) var granted: [Int: Int] = [:]
     /// The bytes sent, by stream; 0 is the connection.
     private var sent: [Int: Int] = [:]
-    private(set) var pongs = 0
+    private(set) var pingAckCount = 0
     private(set) var dataFrames = 0
     /// Streams that ``nextRequest()`` has returned.
-    private var told: Set<Int> = []
+    private var returnedStreams: Set<Int> = []
 
     /// Connects and sends these settings; `introduction` is sent before anything else.
     init(
@@ -70,9 +70,9 @@ final class RawHTTP2Peer {
     /// Waits for the next request and returns its stream; nil if the connection closes.
     func nextRequest() throws -> Int? {
         while true {
-            let begun = self.answers.filter { $0.value.fields != nil && !self.told.contains($0.key) }
+            let begun = self.responses.filter { $0.value.headers != nil && !self.returnedStreams.contains($0.key) }
             if let stream = begun.keys.min() {
-                self.told.insert(stream)
+                self.returnedStreams.insert(stream)
                 return stream
             }
             guard try self.readFrame() else { return nil }
@@ -91,19 +91,19 @@ final class RawHTTP2Peer {
 
     /// The request pseudo-headers, followed by `more`.
     static func request(_ method: String = "GET", _ path: String = "/", _ more: (String, String)...) -> TestHeaderList {
-        var fields = TestHeaderList([
+        var headers = TestHeaderList([
             (":method", method), (":scheme", "http"), (":authority", "a.example"), (":path", path),
         ])
-        for (name, value) in more { fields.add(name: name, value: value) }
-        return fields
+        for (name, value) in more { headers.add(name: name, value: value) }
+        return headers
     }
 
     /// Sends a header section, in as many frames as it takes, on a new stream unless one is given.
     @discardableResult
-    func begin(_ fields: TestHeaderList, stream: Int? = nil, isLast: Bool = true) throws -> Int {
+    func begin(_ headers: TestHeaderList, stream: Int? = nil, isLast: Bool = true) throws -> Int {
         let id = stream ?? self.nextStream
         if stream == nil { self.nextStream += 2 }
-        var rest = fields.block[...]
+        var rest = headers.block[...]
         var type = Frame.Kind.headers
         repeat {
             let part = rest.prefix(16_384)
@@ -128,14 +128,14 @@ final class RawHTTP2Peer {
     func sendAll(_ bytes: [UInt8], on stream: Int, isLast: Bool = false) throws {
         var rest = bytes[...]
         while !rest.isEmpty {
-            try self.read { $0.room(on: stream) > 0 }
-            let part = rest.prefix(min(16_384, self.room(on: stream)))
+            try self.read { $0.sendWindow(on: stream) > 0 }
+            let part = rest.prefix(min(16_384, self.sendWindow(on: stream)))
             rest = rest.dropFirst(part.count)
             try self.sendData(Array(part), on: stream, isLast: isLast && rest.isEmpty)
         }
     }
 
-    private func room(on stream: Int) -> Int {
+    private func sendWindow(on stream: Int) -> Int {
         let own = (self.settings[4] ?? 65_535) + self.granted[stream, default: 0] - self.sent[stream, default: 0]
         return min(own, 65_535 + self.granted[0, default: 0] - self.sent[0, default: 0])
     }
@@ -157,22 +157,22 @@ final class RawHTTP2Peer {
 
     /// Waits until the peer has read everything sent so far.
     func awaitReading() throws {
-        let pongs = self.pongs
+        let pingAckCount = self.pingAckCount
         try self.send(Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)))
-        try self.read { $0.pongs > pongs }
+        try self.read { $0.pingAckCount > pingAckCount }
     }
 
     /// Sends a request and reads its response.
-    func exchange(_ fields: TestHeaderList) throws -> ReceivedHTTP2Message { try self.answer(on: self.begin(fields)) }
+    func exchange(_ headers: TestHeaderList) throws -> ReceivedHTTP2Message { try self.response(on: self.begin(headers)) }
 
     /// Reads until the stream ends or is reset, and returns its response.
-    func answer(on stream: Int) throws -> ReceivedHTTP2Message {
-        try self.read { $0.answers[stream].map { $0.isComplete || $0.reset != nil } ?? false }
-        return self.answers[stream] ?? ReceivedHTTP2Message()
+    func response(on stream: Int) throws -> ReceivedHTTP2Message {
+        try self.read { $0.responses[stream].map { $0.isComplete || $0.reset != nil } ?? false }
+        return self.responses[stream] ?? ReceivedHTTP2Message()
     }
 
     /// The parts of a response that were received so far.
-    func partial(on stream: Int) -> ReceivedHTTP2Message { self.answers[stream] ?? ReceivedHTTP2Message() }
+    func partial(on stream: Int) -> ReceivedHTTP2Message { self.responses[stream] ?? ReceivedHTTP2Message() }
 
     /// Reads frames until the condition holds.
     ///
@@ -207,9 +207,9 @@ final class RawHTTP2Peer {
         case Frame.Kind.headers, Frame.Kind.continuation: try self.takeSection(frame)
         case Frame.Kind.data:
             self.dataFrames += 1
-            self.answers[frame.stream, default: ReceivedHTTP2Message()].body += frame.payload
-            if frame.isLast { self.answers[frame.stream]?.isComplete = true }
-        case Frame.Kind.reset: self.answers[frame.stream, default: ReceivedHTTP2Message()].reset = frame.number()
+            self.responses[frame.stream, default: ReceivedHTTP2Message()].body += frame.payload
+            if frame.isLast { self.responses[frame.stream]?.isComplete = true }
+        case Frame.Kind.reset: self.responses[frame.stream, default: ReceivedHTTP2Message()].reset = frame.number()
         case Frame.Kind.settings where !frame.isLast:
             for index in stride(from: 0, to: frame.payload.count, by: 6) {
                 let key = Int(frame.payload[index]) << 8 | Int(frame.payload[index + 1])
@@ -217,7 +217,7 @@ final class RawHTTP2Peer {
             }
             // Errors are ignored: the peer may have closed, and there may be more to read.
             try? self.send(Frame(type: Frame.Kind.settings, flags: 1))
-        case Frame.Kind.ping where frame.isLast: self.pongs += 1
+        case Frame.Kind.ping where frame.isLast: self.pingAckCount += 1
         case Frame.Kind.ping: try? self.send(Frame(type: Frame.Kind.ping, flags: 1, payload: frame.payload))
         case Frame.Kind.goAway: self.goAways.append((frame.number(), frame.number(at: 4)))
         case Frame.Kind.windowUpdate: self.granted[frame.stream, default: 0] += frame.number()
@@ -229,19 +229,19 @@ final class RawHTTP2Peer {
         if frame.type == Frame.Kind.headers { self.isLastSection = frame.isLast }
         self.block += frame.payload
         guard frame.flags & 4 != 0 else { return }
-        let fields = try self.decoder.decode(self.block)
+        let headers = try self.decoder.decode(self.block)
         self.block = []
         let isLast = self.isLastSection
-        var answer = self.answers[frame.stream] ?? ReceivedHTTP2Message()
-        if answer.fields != nil {
-            answer.trailers = fields
-        } else if fields.first(name: ":status")?.hasPrefix("1") == true {
-            answer.interim.append(fields)
+        var response = self.responses[frame.stream] ?? ReceivedHTTP2Message()
+        if response.headers != nil {
+            response.trailers = headers
+        } else if headers.first(name: ":status")?.hasPrefix("1") == true {
+            response.interim.append(headers)
         } else {
-            answer.fields = fields
-            answer.isAlone = isLast
+            response.headers = headers
+            response.isHeadersOnly = isLast
         }
-        answer.isComplete = isLast
-        self.answers[frame.stream] = answer
+        response.isComplete = isLast
+        self.responses[frame.stream] = response
     }
 }

@@ -5,7 +5,7 @@ extension Backend {
     typealias FrameScript = @Sendable (RawHTTP2Peer, BackendConnection) throws -> Void
 
     /// A backend that speaks HTTP/2.
-    static func framed(settings: KeyValuePairs<Int, Int> = [:], _ script: @escaping FrameScript) throws -> Backend {
+    static func http2(settings: KeyValuePairs<Int, Int> = [:], _ script: @escaping FrameScript) throws -> Backend {
         let settings = Array(settings.map { ($0, $1) })
         return try Backend { connection in
             let frames = try RawHTTP2Peer(serving: connection.stream)

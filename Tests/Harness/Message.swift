@@ -1,7 +1,7 @@
 /// A parsed request or response.
 struct Message: Sendable {
     var startLine: String
-    var fields: [(name: String, value: String)] = []
+    var headers: [(name: String, value: String)] = []
     var body: [UInt8] = []
     var trailers: [(name: String, value: String)] = []
 
@@ -9,7 +9,7 @@ struct Message: Sendable {
     subscript(name: String) -> String? { values(name).first }
 
     func values(_ name: String) -> [String] {
-        fields.filter { $0.name.lowercased() == name.lowercased() }.map(\.value)
+        headers.filter { $0.name.lowercased() == name.lowercased() }.map(\.value)
     }
 
     /// The `name=value` pair of the named Set-Cookie, if any.
@@ -28,7 +28,7 @@ extension ByteStream {
     /// A head without its body; nil when the stream ends before its first byte.
     func readHead() throws -> Message? {
         guard let startLine = try readLine() else { return nil }
-        return Message(startLine: startLine, fields: try readFields())
+        return Message(startLine: startLine, headers: try readHeaders())
     }
 
     /// A whole request; nil when the stream ends before its first byte.
@@ -65,15 +65,15 @@ extension ByteStream {
         return message
     }
 
-    private func readFields() throws -> [(name: String, value: String)] {
-        var fields: [(name: String, value: String)] = []
+    private func readHeaders() throws -> [(name: String, value: String)] {
+        var headers: [(name: String, value: String)] = []
         while true {
             guard let line = try readLine() else { throw WireError.truncated }
-            if line.isEmpty { return fields }
+            if line.isEmpty { return headers }
             guard let colon = line.firstIndex(of: ":") else { throw WireError.malformed(line) }
             var value = line[line.index(after: colon)...].drop { $0 == " " || $0 == "\t" }
             while value.hasSuffix(" ") || value.hasSuffix("\t") { value.removeLast() }
-            fields.append((String(line[..<colon]), String(value)))
+            headers.append((String(line[..<colon]), String(value)))
         }
     }
 
@@ -85,6 +85,6 @@ extension ByteStream {
             message.body += try read(size)
             guard try read(2) == [13, 10] else { throw WireError.malformed("a chunk without its end") }
         }
-        message.trailers = try readFields()
+        message.trailers = try readHeaders()
     }
 }

@@ -60,5 +60,5 @@ final class ThreadLatch: Sendable {
 
     func open() { isOpen.update { $0 = true } }
 
-    func pass() throws { try isOpen.wait("a gate") { $0 } }
+    func wait() throws { try isOpen.wait("a gate") { $0 } }
 }

@@ -1,6 +1,6 @@
 extension Message {
     /// The ways in which this differs from the expected locally generated response.
-    func faults(asOwn status: Int, _ error: String, closes: Bool = false, hasBody: Bool = true) -> [String] {
+    func mismatches(asLocal status: Int, _ error: String, closes: Bool = false, hasBody: Bool = true) -> [String] {
         let isRight: KeyValuePairs<String, Bool> = [
             "status \(self.status)": self.status == status,
             "proxy-status: \(self["proxy-status"] ?? "")": self["proxy-status"] == "test-node; error=\(error)",

@@ -20,8 +20,8 @@ final class ExternalProgram: Sendable {
     ///   - environment: Variables in addition to PATH.
     /// - Throws: ``WireError`` if the program cannot be started.
     init(
-        words: [String],
-        hearsErrors: Bool = true,
+        command: [String],
+        capturesStderr: Bool = true,
         inherited: CInt? = nil,
         environment: [String] = []
     ) throws {
@@ -37,7 +37,7 @@ final class ExternalProgram: Sendable {
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_adddup2(&actions, ends[1], 0)
         posix_spawn_file_actions_adddup2(&actions, ends[1], 1)
-        if hearsErrors {
+        if capturesStderr {
             posix_spawn_file_actions_adddup2(&actions, ends[1], 2)
         } else {
             posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
@@ -49,15 +49,15 @@ final class ExternalProgram: Sendable {
         }
         var process: pid_t = 0
         let variables = ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"] + environment
-        let code = Self.withStrings(words) { arguments in
-            Self.withStrings(variables) { posix_spawnp(&process, words[0], &actions, nil, arguments, $0) }
+        let code = Self.withStrings(command) { arguments in
+            Self.withStrings(variables) { posix_spawnp(&process, command[0], &actions, nil, arguments, $0) }
         }
-        guard code == 0 else { throw WireError.system("posix_spawnp \(words[0])", code) }
+        guard code == 0 else { throw WireError.system("posix_spawnp \(command[0])", code) }
         self.process = process
     }
 
     /// Starts a program without further options.
-    convenience init(_ words: String...) throws { try self.init(words: words) }
+    convenience init(_ command: String...) throws { try self.init(command: command) }
 
     deinit { self.stop() }
 
@@ -65,7 +65,7 @@ final class ExternalProgram: Sendable {
     ///
     /// - Returns: The exit status (negative for a signal) and the output.
     @discardableResult
-    func end() throws -> (status: CInt, text: String) {
+    func waitForExit() throws -> (status: CInt, text: String) {
         let text = String(decoding: try self.stream.readToEnd(), as: UTF8.self)
         return (self.reap(), text)
     }

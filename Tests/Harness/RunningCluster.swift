@@ -29,7 +29,7 @@ final class RunningCluster: Sendable {
         hosts: HostsFile? = nil,
         keys: String = "insecure: true",
         pools: String? = nil,
-        isAwaited: Bool = true,
+        waitsUntilReady: Bool = true,
         hasSocket: Bool = false
     ) async throws -> RunningNode {
         // The first node has no seeds to join.
@@ -45,8 +45,8 @@ final class RunningCluster: Sendable {
             """
         let node = try await RunningNode.start(try configuration("\n" + yaml), hosts: hosts)
         self.nodes.update { $0.append(node) }
-        if isAwaited { try await node.untilReady() }
-        let own = try await node.members().first { $0.isOwn }
+        if waitsUntilReady { try await node.untilReady() }
+        let own = try await node.members().first { $0.isSelf }
         if let own { self.seeds.update { $0.append(own.address) } }
         return node
     }
@@ -60,7 +60,7 @@ final class RunningCluster: Sendable {
     }
 
     fileprivate func end() async {
-        for node in self.nodes.now { await node.beginEnd() }
+        for node in self.nodes.now { await node.beginShutdown() }
         for node in self.nodes.now { try? node.untilEnded() }
         self.directory.remove()
     }
@@ -99,7 +99,7 @@ struct Member: Sendable {
     var address: String
     var isReady: Bool
     var isDraining: Bool
-    var isOwn: Bool
+    var isSelf: Bool
 }
 
 extension RunningNode {
@@ -119,7 +119,7 @@ extension RunningNode {
                 address: value("address"),
                 isReady: value("ready") == "true",
                 isDraining: value("draining") == "true",
-                isOwn: value("self") == "true"
+                isSelf: value("self") == "true"
             )
         }
     }
@@ -135,7 +135,7 @@ extension RunningNode {
     }
 
     /// Waits until exactly these members are alive.
-    func untilLiving(_ names: String...) async throws {
+    func untilAlive(_ names: String...) async throws {
         try await self.untilMembers("\(names)") { members in
             members.filter { $0.state == "alive" }.map(\.name).sorted() == names.sorted()
         }

@@ -10,7 +10,7 @@ struct RunningNode: Sendable {
     /// The configuration that a reload reads; nil stands for an invalid file.
     private let file: Monitor<Configuration?>
     /// Whether the last reload read the file outside any task or event loop; nil before the first reload.
-    let hasReadAside: Monitor<Bool?>
+    let didReadOnBlockingThread: Monitor<Bool?>
     /// The warnings and errors logged so far.
     let warnings: Monitor<[String]>
     private let group: ServiceGroup
@@ -34,8 +34,8 @@ struct RunningNode: Sendable {
         let logger = Logger(label: "test") { _ in RecordingWarningHandler(warnings) }
         let file = Monitor<Configuration?>(configuration)
         self.file = file
-        let hasReadAside = Monitor<Bool?>(nil)
-        self.hasReadAside = hasReadAside
+        let didReadOnBlockingThread = Monitor<Bool?>(nil)
+        self.didReadOnBlockingThread = didReadOnBlockingThread
         node = try Node(
             configuration: configuration,
             instance: nil,
@@ -44,7 +44,7 @@ struct RunningNode: Sendable {
             watching: containers,
             reading: { () throws(InvalidConfigurationError) in
                 let isTask = withUnsafeCurrentTask { $0 != nil }
-                hasReadAside.update { $0 = !isTask && MultiThreadedEventLoopGroup.currentEventLoop == nil }
+                didReadOnBlockingThread.update { $0 = !isTask && MultiThreadedEventLoopGroup.currentEventLoop == nil }
                 guard let configuration = file.now else { throw InvalidConfigurationError(["test.yaml:1:1: error: bad"]) }
                 return configuration
             }
@@ -106,7 +106,7 @@ struct RunningNode: Sendable {
     var isReady: Bool { node.isReady }
 
     /// Starts a graceful shutdown without waiting for it.
-    func beginEnd() async { await group.triggerGracefulShutdown() }
+    func beginShutdown() async { await group.triggerGracefulShutdown() }
 
     /// Waits for the node to exit.
     func untilEnded() throws {
@@ -129,7 +129,7 @@ struct RunningNode: Sendable {
     func postReload() async throws -> Message { try await send("POST", "/v1/reload", "{}") }
 
     /// Reloads the same configuration, as after changing a file that it references.
-    func reloadAsItIs() async { await node.reloadConfiguration() }
+    func reloadUnchanged() async { await node.reloadConfiguration() }
 
     /// Sends JSON to the admin API.
     func put(_ path: String, _ json: String) async throws -> Message { try await send("PUT", path, json) }
@@ -161,8 +161,8 @@ struct RunningNode: Sendable {
     /// The value of a metric with these labels.
     func metric(_ name: String) async throws -> Int {
         guard let admin = try await node.adminAddress else { throw WireError.malformed("no admin") }
-        let answer = try Client(admin).exchange("GET /metrics HTTP/1.1\r\nHost: admin\r\nConnection: close\r\n\r\n")
-        let line = answer.text.split(separator: "\n").first { $0.hasPrefix("\(name) ") }
+        let response = try Client(admin).exchange("GET /metrics HTTP/1.1\r\nHost: admin\r\nConnection: close\r\n\r\n")
+        let line = response.text.split(separator: "\n").first { $0.hasPrefix("\(name) ") }
         return line.flatMap { Int($0.split(separator: " ").last ?? "") } ?? 0
     }
 

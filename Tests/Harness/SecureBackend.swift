@@ -44,7 +44,7 @@ struct NginxTLSBackend {
             """
         )
         nginx = try ExternalProgram(
-            words: ["nginx", "-e", "\(directory.path)/error.log", "-c", configuration],
+            command: ["nginx", "-e", "\(directory.path)/error.log", "-c", configuration],
             inherited: descriptor,
             environment: ["NGINX=3;"]
         )
@@ -53,7 +53,7 @@ struct NginxTLSBackend {
     func stop() {
         // After a SIGKILL of the master the worker would go on running.
         nginx.signal(SIGTERM)
-        _ = try? nginx.end()
-        _ = try? ExternalProgram("rm", "-rf", directory.path).end()
+        _ = try? nginx.waitForExit()
+        _ = try? ExternalProgram("rm", "-rf", directory.path).waitForExit()
     }
 }

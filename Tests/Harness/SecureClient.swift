@@ -7,8 +7,8 @@ struct OpenSSLClient {
     /// Connects; `more` goes to `openssl s_client`.
     init(_ port: Int, name: String = "a.example", _ more: [String] = []) throws {
         peer = try ExternalProgram(
-            words: ["openssl", "s_client", "-quiet", "-connect", "127.0.0.1:\(port)", "-servername", name] + more,
-            hearsErrors: false
+            command: ["openssl", "s_client", "-quiet", "-connect", "127.0.0.1:\(port)", "-servername", name] + more,
+            capturesStderr: false
         )
     }
 
@@ -29,9 +29,9 @@ struct OpenSSLClient {
     /// The openssl handshake report, with the certificate, version and session.
     static func report(_ port: Int, name: String? = "a.example", _ more: String...) throws -> String {
         let asked = name.map { ["-servername", $0] } ?? ["-noservername"]
-        let peer = try ExternalProgram(words: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + asked + more)
+        let peer = try ExternalProgram(command: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + asked + more)
         peer.stream.finish()
-        return try peer.end().text
+        return try peer.waitForExit().text
     }
 
     /// The common name of the certificate that a client gets for a name.
@@ -43,8 +43,8 @@ struct OpenSSLClient {
 }
 
 /// Runs curl with `--silent` and a timeout, trusting `ca`.
-func curl(_ authority: OpenSSLTestCA, _ words: String...) throws -> (status: CInt, text: String) {
+func curl(_ ca: OpenSSLTestCA, _ words: String...) throws -> (status: CInt, text: String) {
     try ExternalProgram(
-        words: ["curl", "--silent", "--show-error", "--max-time", "20", "--cacert", authority.certificate] + words
-    ).end()
+        command: ["curl", "--silent", "--show-error", "--max-time", "20", "--cacert", ca.certificate] + words
+    ).waitForExit()
 }

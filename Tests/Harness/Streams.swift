@@ -2,7 +2,7 @@ import ApusConfiguration
 
 extension Backend {
     /// A TCP backend that greets with its name and echoes each line prefixed with that name.
-    static func talking(_ name: String) throws -> Backend {
+    static func lineEcho(_ name: String) throws -> Backend {
         try Backend { connection in
             try connection.send("\(name)\r\n")
             while let line = try connection.stream.readLine() { try connection.send("\(name): \(line)\r\n") }
@@ -15,7 +15,7 @@ extension Client {
     func line() throws -> String? { try stream.readLine() }
 
     /// Sends a line and reads the response.
-    func say(_ line: String) throws -> String? {
+    func exchangeLine(_ line: String) throws -> String? {
         try send("\(line)\r\n")
         return try self.line()
     }

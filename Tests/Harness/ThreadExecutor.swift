@@ -18,22 +18,22 @@ func startThread(_ body: @escaping @Sendable () -> Void) {
 
 /// Limits how many nodes run concurrently, so that short timeouts stay meaningful on small machines.
 actor TestNodeSemaphore {
-    static let nodes = TestNodeSemaphore(places: 6)
+    static let nodes = TestNodeSemaphore(permits: 6)
 
-    private var places: Int
+    private var permits: Int
     private var waiting: [CheckedContinuation<Void, Never>] = []
 
-    init(places: Int) { self.places = places }
+    init(permits: Int) { self.permits = permits }
 
     func enter() async {
-        if places > 0 {
-            places -= 1
+        if permits > 0 {
+            permits -= 1
         } else {
             await withCheckedContinuation { waiting.append($0) }
         }
     }
 
     func leave() {
-        if waiting.isEmpty { places += 1 } else { waiting.removeFirst().resume() }
+        if waiting.isEmpty { permits += 1 } else { waiting.removeFirst().resume() }
     }
 }

@@ -2,11 +2,11 @@ import Logging
 
 /// Records the warnings and errors that a node logs.
 struct RecordingWarningHandler: LogHandler {
-    let kept: Monitor<[String]>
+    let messages: Monitor<[String]>
     var metadata: Logger.Metadata = [:]
     var logLevel = Logger.Level.warning
 
-    init(_ kept: Monitor<[String]>) { self.kept = kept }
+    init(_ messages: Monitor<[String]>) { self.messages = messages }
 
     subscript(metadataKey key: String) -> Logger.Metadata.Value? {
         get { self.metadata[key] }
@@ -14,6 +14,6 @@ struct RecordingWarningHandler: LogHandler {
     }
 
     func log(event: LogEvent) {
-        self.kept.update { $0.append("\(event.message) \(event.metadata ?? [:])") }
+        self.messages.update { $0.append("\(event.message) \(event.metadata ?? [:])") }
     }
 }

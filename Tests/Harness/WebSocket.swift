@@ -30,38 +30,38 @@ struct WebSocket: Sendable {
     // MARK: The opening handshake
 
     /// A client's request.
-    static func request(_ path: String = "/", _ fields: String...) -> String {
+    static func request(_ path: String = "/", _ headers: String...) -> String {
         let own = [
             "Connection: keep-alive, Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
             "Sec-WebSocket-Key: \(key)",
         ]
-        return Request.get(path, (own + fields).joined(separator: "\r\n"))
+        return Request.get(path, (own + headers).joined(separator: "\r\n"))
     }
 
     /// Reads the response to a client's request.
     ///
     /// - Throws: ``WireError/malformed(_:)`` unless the peer accepts.
     static func opened(on stream: ByteStream) throws -> WebSocket {
-        let answer = try stream.readResponse()
-        guard answer.status == 101, answer.values("connection").map({ $0.lowercased() }) == ["upgrade"],
-            answer.values("upgrade").map({ $0.lowercased() }) == ["websocket"],
-            answer.values("sec-websocket-accept") == [accept(key)]
-        else { throw WireError.malformed("\(answer.startLine) \(answer.fields)") }
+        let response = try stream.readResponse()
+        guard response.status == 101, response.values("connection").map({ $0.lowercased() }) == ["upgrade"],
+            response.values("upgrade").map({ $0.lowercased() }) == ["websocket"],
+            response.values("sec-websocket-accept") == [accept(key)]
+        else { throw WireError.malformed("\(response.startLine) \(response.headers)") }
         return WebSocket(stream: stream, isClient: true)
     }
 
     /// A backend's response to a request.
-    static func answer(to request: Message, _ fields: String = "") -> String {
+    static func response(to request: Message, _ headers: String = "") -> String {
         guard request["upgrade"]?.lowercased() == "websocket", request["connection"]?.lowercased() == "upgrade",
             let key = request["sec-websocket-key"]
         else { return RawResponse.status("426 Upgrade Required", "", "Upgrade: websocket\r\nConnection: upgrade") }
-        let accepted = "Sec-WebSocket-Accept: \(accept(key))\r\n\(fields)"
+        let accepted = "Sec-WebSocket-Accept: \(accept(key))\r\n\(headers)"
         return "HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: upgrade\r\n\(accepted)\r\n"
     }
 
     private static func accept(_ key: String) -> String {
-        let proof = SHA1.hash(Array((key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11").utf8))
-        return Data(proof).base64EncodedString()
+        let digest = SHA1.hash(Array((key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11").utf8))
+        return Data(digest).base64EncodedString()
     }
 
     // MARK: Frames
@@ -132,12 +132,12 @@ extension BackendConnection {
 
 extension Backend {
     /// A WebSocket echo backend that responds to other requests with 426.
-    static func echoing(_ fields: String = "") throws -> Backend {
+    static func echoing(_ headers: String = "") throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                let answer = WebSocket.answer(to: request, fields)
-                try connection.send(answer)
-                if answer.hasPrefix("HTTP/1.1 101") { return try connection.echo() }
+                let response = WebSocket.response(to: request, headers)
+                try connection.send(response)
+                if response.hasPrefix("HTTP/1.1 101") { return try connection.echo() }
             }
         }
     }

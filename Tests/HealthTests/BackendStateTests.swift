@@ -14,12 +14,12 @@ import Testing
         }
     }
 
-    @Test func what_an_operator_did_is_shown_first() {
+    @Test func draining_takes_precedence() {
         #expect(BackendCondition(check: .down, isEjected: true, isDraining: true).state == .draining)
         #expect(BackendCondition(check: .down, isEjected: true).state == .down)
         #expect(BackendCondition(check: .unchecked).state == .unchecked)
-        #expect(BackendCondition(check: .up, isLost: true).state == .down)
-        #expect(BackendCondition(isDraining: true, isLost: true).state == .draining)
+        #expect(BackendCondition(check: .up, isUnresolved: true).state == .down)
+        #expect(BackendCondition(isDraining: true, isUnresolved: true).state == .draining)
         #expect(BackendCondition(check: .up, isEjected: true).state == .ejected)
         #expect(BackendCondition().state == .up)
     }

@@ -24,7 +24,7 @@ import Testing
         #expect(states([true, false, false, false]) == [.up, .up, .up, .down])
     }
 
-    @Test func a_success_starts_the_count_of_failures_anew() {
+    @Test func success_resets_the_failure_count() {
         #expect(states([true, false, false, true, false, false]).last == .up)
         #expect(states([true, false, false, true, false, false, false]).last == .down)
     }
@@ -51,7 +51,7 @@ import Testing
         #expect(counts == [1, 2, 3, 0, 1, 0, 0, 3, 4, 0, 2, 3])
     }
 
-    @Test func goes_on_from_a_known_state() {
+    @Test func resumes_from_a_known_state() {
         var history = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 2)
         #expect(history.record(isSuccess: false) == .unchanged)
         #expect(history.record(isSuccess: false) == .becameDown)
@@ -83,12 +83,12 @@ import Testing
     }
 
     @Test(arguments: [(10, 3, 3_333), (10, 1, 10_000), (1, 100, 100)])
-    func others_findings_bring_checks_on_but_never_a_flood(seconds: Int, threshold: Int, milliseconds: Int) {
+    func fast_recheck_delay_has_a_minimum(seconds: Int, threshold: Int, milliseconds: Int) {
         var random = MiddleGenerator()
-        let delay = CheckSchedule(interval: .seconds(seconds)).soonDelay(threshold: threshold, using: &random)
+        let delay = CheckSchedule(interval: .seconds(seconds)).fastDelay(threshold: threshold, using: &random)
         #expect(Int(delay / .milliseconds(1)) == milliseconds)
         let quick = CheckSchedule(interval: .milliseconds(20))
-        #expect(quick.soonDelay(threshold: threshold, using: &random) == .milliseconds(20))
+        #expect(quick.fastDelay(threshold: threshold, using: &random) == .milliseconds(20))
     }
 }
 

@@ -19,7 +19,7 @@ import Testing
         #expect(CheckerAssignment(members: []).checkers(of: 1) == [])
     }
 
-    @Test(arguments: [4, 5, 10, 20, 50]) func every_member_does_its_part(count: Int) {
+    @Test(arguments: [4, 5, 10, 20, 50]) func checks_are_spread_evenly(count: Int) {
         let assignment = CheckerAssignment(members: members(count))
         var checks: [String: Int] = [:]
         for backend in Self.backends {
@@ -35,7 +35,7 @@ import Testing
         print("\(count) members: a member's share of the checks is \(least) to \(most) of the even one")
     }
 
-    @Test func all_nodes_choose_alike_whatever_order_they_know_the_members_in() {
+    @Test func assignment_is_independent_of_member_order() {
         var random = SeededGenerator(state: 7)
         let names = members(12)
         let assignment = CheckerAssignment(members: names)

@@ -8,7 +8,7 @@ import Testing
     private func cluster(_ count: Int, _ seed: UInt64) -> SimulatedCluster {
         var cluster = SimulatedCluster(count: count, seed: seed)
         cluster.run(for: .seconds(30))
-        #expect(cluster.living.allSatisfy { $0.verdict.state == .up })
+        #expect(cluster.live.allSatisfy { $0.verdict.state == .up })
         return cluster
     }
 
@@ -38,7 +38,7 @@ import Testing
             let death = cluster.now
             setReachable(false, &cluster)
             cluster.run(for: SimulatedCluster.window + .milliseconds(500))
-            #expect(cluster.living.allSatisfy { $0.verdict.state == .down }, "seed \(seed)")
+            #expect(cluster.live.allSatisfy { $0.verdict.state == .down }, "seed \(seed)")
             slowest = max(slowest, (cluster.log.last?.time ?? .zero) - death)
         }
         print("\(count) members: out everywhere within \(slowest), the window is \(SimulatedCluster.window)")
@@ -50,15 +50,15 @@ import Testing
             let lonely = cluster.checkers[0]
             cluster.nodes[lonely].reaches = false
             cluster.run(for: .seconds(60))
-            let down = cluster.living.filter { $0.verdict.state == .down }.map(\.name)
+            let down = cluster.live.filter { $0.verdict.state == .down }.map(\.name)
             #expect(down == [cluster.nodes[lonely].name], "seed \(seed)")
             // The same holds after the backend was down for all nodes.
             setReachable(false, &cluster)
             cluster.run(for: .seconds(60))
-            #expect(cluster.living.allSatisfy { $0.verdict.state == .down })
+            #expect(cluster.live.allSatisfy { $0.verdict.state == .down })
             for index in cluster.nodes.indices { cluster.nodes[index].reaches = index != lonely }
             cluster.run(for: .seconds(60))
-            #expect(cluster.living.filter { $0.verdict.state == .down }.map(\.name) == down, "seed \(seed)")
+            #expect(cluster.live.filter { $0.verdict.state == .down }.map(\.name) == down, "seed \(seed)")
         }
     }
 
@@ -76,13 +76,13 @@ import Testing
         }
     }
 
-    @Test func a_cluster_that_drains_sees_all_the_same_what_becomes_of_the_backend() {
+    @Test func fully_draining_cluster_still_checks_the_backend() {
         var cluster = cluster(5, 1)
         for index in cluster.nodes.indices { cluster.nodes[index].isDraining = true }
         cluster.membersChanged()
         setReachable(false, &cluster)
         cluster.run(for: .seconds(60))
-        #expect(cluster.living.allSatisfy { $0.verdict.state == .down })
+        #expect(cluster.live.allSatisfy { $0.verdict.state == .down })
     }
 
     @Test(arguments: [1, 3, 10]) func all_nodes_share_the_start_of_the_ramp(count: Int) {
@@ -90,7 +90,7 @@ import Testing
         var widest = 0.0
         for seed in Self.seeds {
             var cluster = cluster(count, seed)
-            #expect(cluster.living.allSatisfy { $0.verdict.upSince == nil })
+            #expect(cluster.live.allSatisfy { $0.verdict.upSince == nil })
             setReachable(false, &cluster)
             cluster.run(for: .seconds(60))
             setReachable(true, &cluster)
@@ -98,7 +98,7 @@ import Testing
             if count > 3 { cluster.kill(cluster.checkers[0]) }
             cluster.run(for: .seconds(5))
             let now = cluster.now
-            let factors = cluster.living.map { ramp.factor(upSince: $0.verdict.upSince, now: now) }.sorted()
+            let factors = cluster.live.map { ramp.factor(upSince: $0.verdict.upSince, now: now) }.sorted()
             #expect(factors[0] < 1, "seed \(seed)")
             widest = max(widest, factors[factors.count - 1] - factors[0])
         }

@@ -21,243 +21,243 @@ import Testing
     }
 
     /// A node that has these checker candidates but no results yet.
-    private func begun(_ candidates: [String]) -> ClusterHealthState {
-        var verdict = ClusterHealthState(own: "a", timing: Self.timing, now: .zero)
+    private func makeUnchecked(_ candidates: [String]) -> ClusterHealthState {
+        var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
         _ = verdict.assigned(to: candidates, now: .zero)
         return verdict
     }
 
     /// A node whose local check and checkers all report the backend up.
-    private func calm(_ candidates: [String] = ["b", "c", "d", "e", "f"]) -> ClusterHealthState {
-        var verdict = begun(candidates)
-        for member in candidates.prefix(3) where member != "a" { _ = verdict.heard(from: member, up, now: .zero) }
-        _ = verdict.checked(reached, now: .zero)
+    private func makeHealthy(_ candidates: [String] = ["b", "c", "d", "e", "f"]) -> ClusterHealthState {
+        var verdict = makeUnchecked(candidates)
+        for member in candidates.prefix(3) where member != "a" { _ = verdict.receiveReport(from: member, up, now: .zero) }
+        _ = verdict.recordCheck(reached, now: .zero)
         return verdict
     }
 
     @Test func times_follow_from_the_check() {
         #expect(Self.timing.freshFor == .seconds(14))
-        #expect(Self.timing.patience == .seconds(3))
-        #expect(Self.timing.trust == .seconds(50))
-        #expect(Self.timing.proof == .seconds(1))
-        #expect(ClusterHealthState.Timing(interval: .milliseconds(500), timeout: .seconds(1)).proof == .milliseconds(250))
+        #expect(Self.timing.reportTimeout == .seconds(3))
+        #expect(Self.timing.downRecheckInterval == .seconds(50))
+        #expect(Self.timing.successGracePeriod == .seconds(1))
+        #expect(ClusterHealthState.Timing(interval: .milliseconds(500), timeout: .seconds(1)).successGracePeriod == .milliseconds(250))
     }
 
     @Test func a_node_alone_follows_its_own_checks() {
-        var verdict = ClusterHealthState(own: "a", timing: Self.timing, now: .zero)
+        var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
         #expect(verdict.state == .unchecked && !verdict.isChecking)
         #expect(verdict.assigned(to: ["a"], now: .zero) == .init(checks: .begin))
-        #expect(verdict.checked(reached, now: .seconds(1)) == .init(verdict: .becameUp))
-        #expect(verdict.checked(failedOnce, now: .seconds(6)) == .none)
-        #expect(verdict.checked(lost, now: .seconds(11)) == .init(verdict: .becameDown))
-        #expect(verdict.checked(reached, now: .seconds(16)) == .init(verdict: .becameUp))
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(verdict: .becameUp))
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(6)) == .none)
+        #expect(verdict.recordCheck(lost, now: .seconds(11)) == .init(verdict: .becameDown))
+        #expect(verdict.recordCheck(reached, now: .seconds(16)) == .init(verdict: .becameUp))
     }
 
     // MARK: When a node checks
 
-    @Test func a_node_looks_once_for_itself_and_then_relies_on_the_checkers() {
-        var verdict = ClusterHealthState(own: "a", timing: Self.timing, now: .zero)
+    @Test func node_checks_once_and_then_relies_on_the_checkers() {
+        var verdict = ClusterHealthState(nodeName: "a", timing: Self.timing, now: .zero)
         #expect(verdict.assigned(to: ["b", "c", "d"], now: .zero) == .init(checks: .begin))
         // A peer's report is enough for the initial state.
-        #expect(verdict.heard(from: "b", up, now: .seconds(1)) == .init(verdict: .becameUp))
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(1)) == .init(verdict: .becameUp))
         #expect(!verdict.isReached)
-        #expect(verdict.checked(reached, now: .seconds(1)) == .init(checks: .end))
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(checks: .end))
         #expect(verdict.isReached)
-        #expect(verdict.ownObservation(now: .seconds(1)) == nil)
+        #expect(verdict.localObservation(now: .seconds(1)) == nil)
         for second in 2...100 {
             for member in ["b", "c", "d"] {
-                #expect(verdict.heard(from: member, up, now: .seconds(second)) == .none)
+                #expect(verdict.receiveReport(from: member, up, now: .seconds(second)) == .none)
             }
         }
     }
 
-    @Test func a_majority_that_fails_makes_it_look_at_once_and_a_failed_look_takes_the_backend_out() {
-        var verdict = calm()
-        #expect(verdict.heard(from: "b", hasJustFailed, now: .seconds(1)) == .none)
-        #expect(verdict.heard(from: "c", hasJustFailed, now: .seconds(2)) == .init(checks: .now))
-        #expect(verdict.checked(failedOnce, now: .seconds(2)) == .none)
-        #expect(verdict.heard(from: "b", down, now: .seconds(11)) == .none)
-        #expect(verdict.heard(from: "c", down, now: .seconds(12)) == .init(verdict: .becameDown, checks: .soon))
+    @Test func failing_majority_triggers_a_local_check_that_can_mark_it_down() {
+        var verdict = makeHealthy()
+        #expect(verdict.receiveReport(from: "b", hasJustFailed, now: .seconds(1)) == .none)
+        #expect(verdict.receiveReport(from: "c", hasJustFailed, now: .seconds(2)) == .init(checks: .now))
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(2)) == .none)
+        #expect(verdict.receiveReport(from: "b", down, now: .seconds(11)) == .none)
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(12)) == .init(verdict: .becameDown, checks: .soon))
         // The local threshold has not been reached yet.
-        #expect(verdict.isDoubtful && verdict.isChecking)
-        #expect(verdict.checked(failedOnce, now: .seconds(12)) == .init(checks: .soon))
-        #expect(verdict.checked(lost, now: .seconds(12)) == .init(checks: .end))
-        #expect(!verdict.isDoubtful)
+        #expect(verdict.isDownOnlyByPeers && verdict.isChecking)
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(12)) == .init(checks: .soon))
+        #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(checks: .end))
+        #expect(!verdict.isDownOnlyByPeers)
     }
 
     @Test func others_do_not_take_out_a_backend_that_has_just_served_a_request() {
-        var verdict = calm()
-        _ = verdict.heard(from: "b", down, now: .seconds(1))
-        verdict.served(now: .seconds(1))
-        #expect(verdict.heard(from: "c", down, now: .seconds(1)) == .init(checks: .now))
-        #expect(verdict.checked(failedOnce, now: .seconds(1)) == .none)
-        verdict.served(now: .seconds(2))
-        #expect(verdict.heard(from: "b", down, now: .seconds(2)) == .none)
+        var verdict = makeHealthy()
+        _ = verdict.receiveReport(from: "b", down, now: .seconds(1))
+        verdict.requestsSucceeded(now: .seconds(1))
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .init(checks: .now))
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(1)) == .none)
+        verdict.requestsSucceeded(now: .seconds(2))
+        #expect(verdict.receiveReport(from: "b", down, now: .seconds(2)) == .none)
         // The backend has served no request for a second.
-        #expect(verdict.heard(from: "c", down, now: .seconds(3)) == .init(verdict: .becameDown, checks: .soon))
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(3)) == .init(verdict: .becameDown, checks: .soon))
     }
 
     @Test func the_own_thresholds_take_out_a_backend_that_serves_requests() {
-        var verdict = calm()
-        _ = verdict.failed(now: .seconds(1))
-        verdict.served(now: .seconds(2))
-        #expect(verdict.checked(lost, now: .seconds(2)) == .init(verdict: .becameDown))
+        var verdict = makeHealthy()
+        _ = verdict.requestsFailed(now: .seconds(1))
+        verdict.requestsSucceeded(now: .seconds(2))
+        #expect(verdict.recordCheck(lost, now: .seconds(2)) == .init(verdict: .becameDown))
     }
 
-    @Test func a_look_that_succeeds_refutes_the_others_and_other_members_take_their_place() {
-        var verdict = calm()
-        _ = verdict.heard(from: "b", down, now: .seconds(1))
-        #expect(verdict.heard(from: "c", down, now: .seconds(1)) == .init(checks: .now))
+    @Test func passing_local_check_refutes_and_replaces_checkers() {
+        var verdict = makeHealthy()
+        _ = verdict.receiveReport(from: "b", down, now: .seconds(1))
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .init(checks: .now))
         // Only d is left of the checkers, and e and f follow.
-        #expect(verdict.checked(reached, now: .seconds(1)) == .init(checks: .end))
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .init(checks: .end))
         #expect(verdict.checkers == ["d", "e", "f"])
-        #expect(verdict.heard(from: "b", down, now: .seconds(2)) == .none)
+        #expect(verdict.receiveReport(from: "b", down, now: .seconds(2)) == .none)
         // A refuted member counts again once its report changes.
-        _ = verdict.heard(from: "b", up, now: .seconds(3))
+        _ = verdict.receiveReport(from: "b", up, now: .seconds(3))
         #expect(verdict.checkers == ["b", "d", "e"])
     }
 
     @Test func a_node_next_in_line_takes_over_from_refuted_checkers() {
-        var verdict = calm(["b", "c", "d", "a"])
-        _ = verdict.heard(from: "b", down, now: .seconds(1))
-        _ = verdict.heard(from: "c", down, now: .seconds(1))
-        #expect(verdict.checked(reached, now: .seconds(1)) == .none)
+        var verdict = makeHealthy(["b", "c", "d", "a"])
+        _ = verdict.receiveReport(from: "b", down, now: .seconds(1))
+        _ = verdict.receiveReport(from: "c", down, now: .seconds(1))
+        #expect(verdict.recordCheck(reached, now: .seconds(1)) == .none)
         #expect(verdict.checkers == ["d", "a"] && verdict.isChecking)
-        _ = verdict.heard(from: "b", up, now: .seconds(2))
-        #expect(verdict.heard(from: "c", up, now: .seconds(2)) == .init(checks: .end))
+        _ = verdict.receiveReport(from: "b", up, now: .seconds(2))
+        #expect(verdict.receiveReport(from: "c", up, now: .seconds(2)) == .init(checks: .end))
     }
 
     @Test func the_first_three_check_whatever_is_known_of_the_others() {
-        var verdict = begun(["b", "c", "a", "d"])
-        _ = verdict.checked(reached, now: .zero)
-        for member in ["b", "c", "d"] { _ = verdict.heard(from: member, up, now: .zero) }
+        var verdict = makeUnchecked(["b", "c", "a", "d"])
+        _ = verdict.recordCheck(reached, now: .zero)
+        for member in ["b", "c", "d"] { _ = verdict.receiveReport(from: member, up, now: .zero) }
         #expect(verdict.isChecking)
         #expect(verdict.assigned(to: ["b", "c", "d", "a"], now: .zero) == .init(checks: .end))
         // Older releases rely only on the first three candidates.
         #expect(verdict.assigned(to: ["b", "c", "d", "a"], without: ["b"], now: .zero) == .init(checks: .begin))
     }
 
-    @Test func members_with_a_fault_of_their_own_are_not_relied_on() {
-        var verdict = begun(["b", "c", "d", "e"])
+    @Test func faulty_members_are_not_relied_on() {
+        var verdict = makeUnchecked(["b", "c", "d", "e"])
         _ = verdict.assigned(to: ["b", "c", "d", "e"], without: ["b", "c"], now: .zero)
-        _ = verdict.checked(reached, now: .zero)
-        #expect(verdict.heard(from: "d", up, now: .zero) == .init(checks: .end))
-        #expect(verdict.heard(from: "b", down, now: .seconds(1)) == .none)
-        #expect(verdict.heard(from: "c", down, now: .seconds(1)) == .none)
+        _ = verdict.recordCheck(reached, now: .zero)
+        #expect(verdict.receiveReport(from: "d", up, now: .zero) == .init(checks: .end))
+        #expect(verdict.receiveReport(from: "b", down, now: .seconds(1)) == .none)
+        #expect(verdict.receiveReport(from: "c", down, now: .seconds(1)) == .none)
     }
 
-    @Test func requests_that_fail_make_it_look_at_once() {
-        var verdict = calm()
-        #expect(verdict.failed(now: .seconds(1)) == .init(checks: .now))
-        #expect(verdict.failed(now: .seconds(1)) == .none)
-        #expect(verdict.checked(failedOnce, now: .seconds(2)) == .none)
+    @Test func failing_requests_trigger_an_immediate_check() {
+        var verdict = makeHealthy()
+        #expect(verdict.requestsFailed(now: .seconds(1)) == .init(checks: .now))
+        #expect(verdict.requestsFailed(now: .seconds(1)) == .none)
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(2)) == .none)
         // A backend that only this node cannot reach is down only here, and local checks continue.
-        #expect(verdict.checked(lost, now: .seconds(12)) == .init(verdict: .becameDown))
-        #expect(verdict.heard(from: "b", up, now: .seconds(20)) == .none)
+        #expect(verdict.recordCheck(lost, now: .seconds(12)) == .init(verdict: .becameDown))
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(20)) == .none)
         #expect(verdict.isChecking)
-        #expect(verdict.checked(reached, now: .seconds(22)) == .init(verdict: .becameUp, checks: .end))
+        #expect(verdict.recordCheck(reached, now: .seconds(22)) == .init(verdict: .becameUp, checks: .end))
     }
 
-    @Test func any_success_makes_it_look_at_a_backend_that_is_down() {
-        var verdict = begun(["b", "c", "d"])
-        for member in ["b", "c", "d"] { _ = verdict.heard(from: member, down, now: .zero) }
-        #expect(verdict.checked(lost, now: .zero) == .init(verdict: .becameDown, checks: .end))
-        #expect(verdict.heard(from: "e", up, now: .seconds(1)) == .init(checks: .now))
+    @Test func any_peer_success_triggers_a_check_of_a_down_backend() {
+        var verdict = makeUnchecked(["b", "c", "d"])
+        for member in ["b", "c", "d"] { _ = verdict.receiveReport(from: member, down, now: .zero) }
+        #expect(verdict.recordCheck(lost, now: .zero) == .init(verdict: .becameDown, checks: .end))
+        #expect(verdict.receiveReport(from: "e", up, now: .seconds(1)) == .init(checks: .now))
         // Only e reaches the backend, which triggers a single local check.
-        #expect(verdict.checked(lost, now: .seconds(1)) == .init(checks: .end))
-        #expect(verdict.heard(from: "e", up, now: .seconds(2)) == .none)
-        #expect(verdict.heard(from: "b", up, now: .seconds(3)) == .init(checks: .now))
-        #expect(verdict.checked(reached, now: .seconds(3)) == .init(verdict: .becameUp, checks: .end))
+        #expect(verdict.recordCheck(lost, now: .seconds(1)) == .init(checks: .end))
+        #expect(verdict.receiveReport(from: "e", up, now: .seconds(2)) == .none)
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(3)) == .init(checks: .now))
+        #expect(verdict.recordCheck(reached, now: .seconds(3)) == .init(verdict: .becameUp, checks: .end))
     }
 
-    @Test func a_backend_that_is_down_is_looked_at_now_and_then_and_all_the_time_where_nothing_else_is_up() {
-        var verdict = begun(["b"])
-        _ = verdict.heard(from: "b", down, now: .zero)
-        _ = verdict.checked(lost, now: .zero)
-        for second in 1..<50 { #expect(verdict.heard(from: "b", down, now: .seconds(second)) == .none) }
+    @Test func down_backend_is_checked_rarely_unless_the_pool_is_down() {
+        var verdict = makeUnchecked(["b"])
+        _ = verdict.receiveReport(from: "b", down, now: .zero)
+        _ = verdict.recordCheck(lost, now: .zero)
+        for second in 1..<50 { #expect(verdict.receiveReport(from: "b", down, now: .seconds(second)) == .none) }
         #expect(verdict.nextEvent == .seconds(50))
         #expect(verdict.tick(now: .seconds(50)) == .init(checks: .begin))
-        #expect(verdict.checked(lost, now: .seconds(50)) == .init(checks: .end))
-        #expect(verdict.needed(true, now: .seconds(51)) == .init(checks: .begin))
-        #expect(verdict.checked(lost, now: .seconds(52)) == .none)
+        #expect(verdict.recordCheck(lost, now: .seconds(50)) == .init(checks: .end))
+        #expect(verdict.setPoolDown(true, now: .seconds(51)) == .init(checks: .begin))
+        #expect(verdict.recordCheck(lost, now: .seconds(52)) == .none)
         // Another backend has recovered, so this one is checked twice more.
-        #expect(verdict.needed(false, now: .seconds(53)) == .none)
-        #expect(verdict.checked(lost, now: .seconds(54)) == .none)
-        #expect(verdict.checked(lost, now: .seconds(59)) == .init(checks: .end))
+        #expect(verdict.setPoolDown(false, now: .seconds(53)) == .none)
+        #expect(verdict.recordCheck(lost, now: .seconds(54)) == .none)
+        #expect(verdict.recordCheck(lost, now: .seconds(59)) == .init(checks: .end))
     }
 
     @Test func silence_keeps_the_last_state_until_an_own_check_says_otherwise() {
-        var verdict = calm(["b"])
+        var verdict = makeHealthy(["b"])
         #expect(verdict.nextEvent == .seconds(14))
         #expect(verdict.tick(now: .seconds(14)) == .none)
         #expect(verdict.nextEvent == .seconds(17))
         #expect(verdict.tick(now: .seconds(17)) == .init(checks: .begin))
         #expect(verdict.nextEvent == nil)
-        #expect(verdict.checked(failedOnce, now: .seconds(18)) == .none)
-        #expect(verdict.checked(lost, now: .seconds(28)) == .init(verdict: .becameDown))
+        #expect(verdict.recordCheck(failedOnce, now: .seconds(18)) == .none)
+        #expect(verdict.recordCheck(lost, now: .seconds(28)) == .init(verdict: .becameDown))
         // A new successful peer report triggers a check.
-        #expect(verdict.heard(from: "b", up, now: .seconds(29)) == .init(checks: .now))
-        #expect(verdict.checked(reached, now: .seconds(29)) == .init(verdict: .becameUp, checks: .end))
+        #expect(verdict.receiveReport(from: "b", up, now: .seconds(29)) == .init(checks: .now))
+        #expect(verdict.recordCheck(reached, now: .seconds(29)) == .init(verdict: .becameUp, checks: .end))
     }
 
     // MARK: Which reports count
 
-    @Test func a_stale_opinion_does_not_count() {
-        var verdict = begun(["b", "c", "d"])
-        #expect(verdict.heard(from: "b", .init(isUp: true, streak: 1, age: .seconds(14)), now: .zero) == .none)
+    @Test func a_stale_health_report_does_not_count() {
+        var verdict = makeUnchecked(["b", "c", "d"])
+        #expect(verdict.receiveReport(from: "b", .init(isUp: true, streak: 1, age: .seconds(14)), now: .zero) == .none)
         #expect(verdict.state == .unchecked && verdict.records.isEmpty)
         #expect(
-            verdict.heard(from: "b", .init(isUp: true, streak: 1, age: .seconds(13)), now: .zero).verdict == .becameUp
+            verdict.receiveReport(from: "b", .init(isUp: true, streak: 1, age: .seconds(13)), now: .zero).verdict == .becameUp
         )
     }
 
-    @Test func an_opinion_ends_with_its_member() {
-        var verdict = calm()
-        _ = verdict.heard(from: "b", down, now: .zero)
-        _ = verdict.heard(from: "d", down, now: .zero)
-        _ = verdict.checked(reached, now: .zero)
+    @Test func a_health_report_ends_with_its_member() {
+        var verdict = makeHealthy()
+        _ = verdict.receiveReport(from: "b", down, now: .zero)
+        _ = verdict.receiveReport(from: "d", down, now: .zero)
+        _ = verdict.recordCheck(reached, now: .zero)
         #expect(verdict.checkers == ["c", "e", "f"])
-        #expect(verdict.gone("b", now: .seconds(1)) == .none)
+        #expect(verdict.removeMember("b", now: .seconds(1)) == .none)
         #expect(verdict.checkers == ["b", "c", "e"])
         #expect(verdict.records.map(\.member) == ["c", "d"])
     }
 
-    @Test func former_checkers_count_only_while_no_present_one_speaks() {
-        var verdict = calm()
+    @Test func former_checkers_count_until_a_current_one_reports() {
+        var verdict = makeHealthy()
         #expect(verdict.assigned(to: ["e", "f", "g"], now: .seconds(1)) == .none)
-        #expect(verdict.heard(from: "e", hasJustFailed, now: .seconds(2)) == .init(checks: .now))
+        #expect(verdict.receiveReport(from: "e", hasJustFailed, now: .seconds(2)) == .init(checks: .now))
     }
 
-    @Test func nobody_speaks_in_this_nodes_name() {
-        var verdict = begun(["a", "b", "c"])
-        #expect(verdict.heard(from: "a", down, now: .zero) == .none)
-        #expect(verdict.gone("a", now: .zero) == .none)
+    @Test func reports_under_the_local_name_are_ignored() {
+        var verdict = makeUnchecked(["a", "b", "c"])
+        #expect(verdict.receiveReport(from: "a", down, now: .zero) == .none)
+        #expect(verdict.removeMember("a", now: .zero) == .none)
         #expect(verdict.records.isEmpty)
     }
 
     @Test func many_observers_do_not_push_checkers_out() {
-        var verdict = calm()
-        for number in 0..<1_000 { _ = verdict.heard(from: "x\(number)", down, now: .seconds(1)) }
+        var verdict = makeHealthy()
+        for number in 0..<1_000 { _ = verdict.receiveReport(from: "x\(number)", down, now: .seconds(1)) }
         #expect(verdict.records.count == ClusterHealthState.recordsMax)
         #expect(verdict.records.map(\.member).starts(with: ["b", "c", "d"]))
         #expect(verdict.assigned(to: ["a"], now: .seconds(1)).checks == .now)
-        #expect(verdict.checked(reached, now: .seconds(2)) == .none)
+        #expect(verdict.recordCheck(reached, now: .seconds(2)) == .none)
         #expect(verdict.state == .up)
     }
 
-    @Test func the_own_opinion_is_told_with_its_ages() {
-        var verdict = begun(["a"])
+    @Test func local_report_has_current_ages() {
+        var verdict = makeUnchecked(["a"])
         var own = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
-        #expect(verdict.ownObservation(now: .zero) == nil)
+        #expect(verdict.localObservation(now: .zero) == nil)
         _ = own.record(isSuccess: false)
-        _ = verdict.checked(own, now: .seconds(1))
+        _ = verdict.recordCheck(own, now: .seconds(1))
         let told = ClusterHealthState.Observation(isUp: false, streak: 1, age: .seconds(1))
-        #expect(verdict.ownObservation(now: .seconds(2)) == told)
+        #expect(verdict.localObservation(now: .seconds(2)) == told)
         _ = own.record(isSuccess: true)
         _ = own.record(isSuccess: true)
-        _ = verdict.checked(own, now: .seconds(6))
-        _ = verdict.checked(own, now: .seconds(8))
+        _ = verdict.recordCheck(own, now: .seconds(6))
+        _ = verdict.recordCheck(own, now: .seconds(8))
         let later = ClusterHealthState.Observation(isUp: true, streak: 2, age: .seconds(1), upFor: .seconds(3))
-        #expect(verdict.ownObservation(now: .seconds(9)) == later)
+        #expect(verdict.localObservation(now: .seconds(9)) == later)
     }
 }

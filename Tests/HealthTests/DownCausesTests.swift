@@ -2,13 +2,13 @@ import Health
 import Testing
 
 @Suite struct DownCausesTests {
-    @Test func the_last_failure_is_told_and_the_time_of_the_first() {
+    @Test func reports_the_latest_failure_with_the_first_failures_time() {
         var causes = DownCauses()
         causes.failedAgain("status 500")
         #expect(causes.first == nil)
         causes.wentDown("status 503", now: .seconds(5))
         causes.failedAgain("no answer in time")
-        #expect(causes.first == .init(text: "no answer in time", since: .seconds(5)))
+        #expect(causes.first == .init(message: "no answer in time", since: .seconds(5)))
         causes.cameUp()
         #expect(causes.first == nil)
     }
@@ -17,26 +17,26 @@ import Testing
         var causes = DownCauses()
         causes.ejected("failures", now: .seconds(1))
         causes.wentDown("status 503", now: .seconds(2))
-        #expect(causes.first?.text == "status 503")
+        #expect(causes.first?.message == "status 503")
         causes.cameUp()
-        #expect(causes.first == .init(text: "failures", since: .seconds(1)))
-        causes.returned()
+        #expect(causes.first == .init(message: "failures", since: .seconds(1)))
+        causes.ejectionEnded()
         #expect(causes.first == nil)
     }
 
-    @Test func where_nobody_knows_the_host_all_else_is_idle() {
+    @Test func unresolved_host_takes_precedence() {
         var causes = DownCauses()
         causes.wentDown("status 503", now: .seconds(1))
-        causes.setLost(true, now: .seconds(2))
-        causes.setLost(true, now: .seconds(3))
-        #expect(causes.first == .init(text: "its host name has no address", since: .seconds(2)))
-        causes.setLost(false, now: .seconds(4))
-        #expect(causes.first?.text == "status 503")
+        causes.setUnresolved(true, now: .seconds(2))
+        causes.setUnresolved(true, now: .seconds(3))
+        #expect(causes.first == .init(message: "its host name has no address", since: .seconds(2)))
+        causes.setUnresolved(false, now: .seconds(4))
+        #expect(causes.first?.message == "status 503")
     }
 
-    @Test func what_a_backend_says_has_a_limit() {
+    @Test func message_is_truncated() {
         var causes = DownCauses()
         causes.wentDown(String(repeating: "x", count: 100_000), now: .zero)
-        #expect(causes.first?.text.count == 200)
+        #expect(causes.first?.message.count == 200)
     }
 }

@@ -29,13 +29,13 @@ import Testing
         #expect(machine.start(using: &random) == .schedule(after: .milliseconds(500)))
         #expect(machine.tick() == .connect(check: 1, timeout: .seconds(1)))
         #expect(machine.connected(check: 1, using: &random) == .sendRequest(check: 1))
-        #expect(machine.answered(check: 1, status: 204, using: &random) == conclusion(1, nil, .becameUp))
+        #expect(machine.receivedResponse(check: 1, status: 204, using: &random) == conclusion(1, nil, .becameUp))
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
         #expect(machine.failed(check: 2, using: &random) == conclusion(2, .connect))
         #expect(machine.history.state == .up)
         #expect(machine.tick() == .connect(check: 3, timeout: .seconds(1)))
         #expect(machine.connected(check: 3, using: &random) == .sendRequest(check: 3))
-        #expect(machine.answered(check: 3, status: 503, using: &random) == conclusion(3, .status(503), .becameDown))
+        #expect(machine.receivedResponse(check: 3, status: 503, using: &random) == conclusion(3, .status(503), .becameDown))
         #expect(machine.history.state == .down)
     }
 
@@ -44,26 +44,26 @@ import Testing
         var machine = machine()
         _ = machine.tick()
         _ = machine.connected(check: 1, using: &random)
-        _ = machine.answered(check: 1, status: status, using: &random)
+        _ = machine.receivedResponse(check: 1, status: status, using: &random)
         #expect(machine.history.state == (isSuccess ? .up : .down))
     }
 
-    @Test mutating func an_open_connection_is_all_a_tcp_check_wants() {
+    @Test mutating func tcp_check_passes_on_connect() {
         var machine = machine(.tcp)
         _ = machine.tick()
         #expect(machine.connected(check: 1, using: &random) == conclusion(1, nil, .becameUp))
-        #expect(machine.answered(check: 1, status: 200, using: &random) == .none)
+        #expect(machine.receivedResponse(check: 1, status: 200, using: &random) == .none)
     }
 
-    @Test mutating func whoever_reads_an_answer_says_whether_it_will_do() {
+    @Test mutating func runner_validates_an_exchange_check() {
         var machine = machine(.exchange)
         _ = machine.tick()
         #expect(machine.connected(check: 1, using: &random) == .sendRequest(check: 1))
-        #expect(machine.answered(check: 1, status: 200, using: &random) == .none)
-        #expect(machine.answered(check: 1, isExpected: true, using: &random) == conclusion(1, nil, .becameUp))
+        #expect(machine.receivedResponse(check: 1, status: 200, using: &random) == .none)
+        #expect(machine.receivedResponse(check: 1, isExpected: true, using: &random) == conclusion(1, nil, .becameUp))
         _ = machine.tick()
         _ = machine.connected(check: 2, using: &random)
-        #expect(machine.answered(check: 2, isExpected: false, using: &random) == conclusion(2, .invalidAnswer))
+        #expect(machine.receivedResponse(check: 2, isExpected: false, using: &random) == conclusion(2, .invalidResponse))
     }
 
     @Test mutating func time_runs_out_while_connecting_or_waiting() {
@@ -75,27 +75,27 @@ import Testing
         #expect(machine.timedOut(check: 2, using: &random) == conclusion(2, .timeout))
     }
 
-    @Test mutating func a_connection_that_breaks_before_the_answer_is_a_failure() {
+    @Test mutating func a_connection_that_breaks_before_the_response_is_a_failure() {
         var machine = machine()
         _ = machine.tick()
         _ = machine.connected(check: 1, using: &random)
-        #expect(machine.failed(check: 1, using: &random) == conclusion(1, .invalidAnswer, .becameDown))
+        #expect(machine.failed(check: 1, using: &random) == conclusion(1, .invalidResponse, .becameDown))
     }
 
-    @Test mutating func a_check_that_could_not_be_made_says_nothing_and_another_is_due() {
+    @Test mutating func skipped_check_records_nothing_and_reschedules() {
         var machine = machine()
         let before = machine.history.state
         _ = machine.tick()
-        guard case .schedule = machine.unmade(check: 1, using: &random) else {
+        guard case .schedule = machine.skipped(check: 1, using: &random) else {
             Issue.record("no other check is due")
             return
         }
         #expect(machine.history.state == before)
         #expect(machine.tick() == .connect(check: 2, timeout: .seconds(1)))
-        #expect(machine.unmade(check: 1, using: &random) == .none)
+        #expect(machine.skipped(check: 1, using: &random) == .none)
     }
 
-    @Test mutating func what_arrives_late_changes_nothing() {
+    @Test mutating func late_events_are_ignored() {
         var machine = machine()
         _ = machine.tick()
         _ = machine.timedOut(check: 1, using: &random)
@@ -105,7 +105,7 @@ import Testing
         #expect(machine.failed(check: 1, using: &random) == .none)
         #expect(machine.timedOut(check: 1, using: &random) == .none)
         #expect(machine.connected(check: 2, using: &random) == .sendRequest(check: 2))
-        #expect(machine.answered(check: 1, status: 200, using: &random) == .none)
+        #expect(machine.receivedResponse(check: 1, status: 200, using: &random) == .none)
         #expect(machine.history.state == .down)
     }
 
@@ -118,13 +118,13 @@ import Testing
 
     @Test mutating func the_next_check_may_come_sooner_unless_one_is_under_way() {
         var machine = machine()
-        #expect(machine.soonDelay(using: &random) == .seconds(2))
+        #expect(machine.fastDelay(using: &random) == .seconds(2))
         _ = machine.tick()
-        #expect(machine.soonDelay(using: &random) == nil)
+        #expect(machine.fastDelay(using: &random) == nil)
         _ = machine.failed(check: 1, using: &random)
-        #expect(machine.soonDelay(using: &random) == .seconds(2))
+        #expect(machine.fastDelay(using: &random) == .seconds(2))
         _ = machine.stop()
-        #expect(machine.soonDelay(using: &random) == nil)
+        #expect(machine.fastDelay(using: &random) == nil)
     }
 
     @Test mutating func a_stopped_check_is_over_for_good() {

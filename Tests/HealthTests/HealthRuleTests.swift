@@ -7,9 +7,9 @@ import Testing
 
     private static let reaches = CheckResult(isUp: true, hasSucceeded: true)
     private static let hasJustFailed = CheckResult(isUp: true, hasSucceeded: false)
-    private static let isCut = CheckResult(isUp: false, hasSucceeded: false)
+    private static let unreachable = CheckResult(isUp: false, hasSucceeded: false)
     private static let hasJustSucceeded = CheckResult(isUp: false, hasSucceeded: true)
-    private static let all = [reaches, hasJustFailed, isCut, hasJustSucceeded]
+    private static let all = [reaches, hasJustFailed, unreachable, hasJustSucceeded]
     private static let states: [CheckHistory.State] = [.unchecked, .up, .down]
 
     private func state(
@@ -28,13 +28,13 @@ import Testing
     }
 
     /// Combinations of results from up to three peers.
-    private static let words: [[CheckResult]] = {
+    private static let peerResults: [[CheckResult]] = {
         let pairs = all.flatMap { first in all.map { [first, $0] } }
         return [[]] + all.map { [$0] } + pairs + pairs.flatMap { pair in all.map { pair + [$0] } }
     }()
 
-    @Test func whoever_reaches_a_backend_goes_on_using_it_whatever_others_say() {
-        for others in Self.words {
+    @Test func passing_local_check_overrules_peers() {
+        for others in Self.peerResults {
             for count in others.count...others.count + 1 {
                 let next = HealthRule.state(before: .up, own: Self.reaches, others: others, checkerCount: count)
                 #expect(next == .up, "\(others)")
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test func nothing_is_down_without_a_failed_check_of_this_nodes_own() {
-        for others in Self.words {
+        for others in Self.peerResults {
             for before in Self.states where before != .down {
                 let next = HealthRule.state(before: before, own: nil, others: others, checkerCount: others.count)
                 #expect(next != .down, "\(before), \(others)")
@@ -59,34 +59,34 @@ import Testing
         #expect(state(.down, own: Self.hasJustSucceeded) == .down)
     }
 
-    @Test func others_thresholds_stand_in_for_the_own_ones_after_a_look() {
-        #expect(state(.up, own: Self.hasJustFailed, Self.isCut, Self.isCut) == .down)
+    @Test func peer_thresholds_apply_after_one_local_check() {
+        #expect(state(.up, own: Self.hasJustFailed, Self.unreachable, Self.unreachable) == .down)
         #expect(state(.down, own: Self.hasJustSucceeded, Self.reaches, Self.reaches) == .up)
         // Neither a single peer nor peers below their thresholds are enough.
-        #expect(state(.up, own: Self.hasJustFailed, Self.isCut) == .up)
-        #expect(state(.up, own: Self.hasJustFailed, Self.isCut, Self.hasJustFailed) == .up)
-        #expect(state(.up, own: Self.hasJustFailed, Self.isCut, Self.reaches) == .up)
+        #expect(state(.up, own: Self.hasJustFailed, Self.unreachable) == .up)
+        #expect(state(.up, own: Self.hasJustFailed, Self.unreachable, Self.hasJustFailed) == .up)
+        #expect(state(.up, own: Self.hasJustFailed, Self.unreachable, Self.reaches) == .up)
     }
 
-    @Test func requests_that_the_backend_serves_leave_it_to_the_own_thresholds() {
-        #expect(state(.up, own: Self.hasJustFailed, hasServed: true, Self.isCut, Self.isCut) == .up)
-        #expect(state(.up, own: Self.isCut, hasServed: true, Self.isCut, Self.isCut) == .down)
+    @Test func only_local_thresholds_apply_while_requests_succeed() {
+        #expect(state(.up, own: Self.hasJustFailed, hasServed: true, Self.unreachable, Self.unreachable) == .up)
+        #expect(state(.up, own: Self.unreachable, hasServed: true, Self.unreachable, Self.unreachable) == .down)
     }
 
-    @Test func a_node_that_has_seen_nothing_begins_with_what_others_reach() {
+    @Test func initial_state_follows_peer_successes() {
         #expect(state(.unchecked, own: nil) == .unchecked)
         #expect(state(.unchecked, own: nil, Self.reaches) == .up)
-        #expect(state(.unchecked, own: nil, Self.reaches, Self.isCut) == .up)
-        #expect(state(.unchecked, own: nil, Self.reaches, Self.isCut, Self.isCut) == .unchecked)
-        #expect(state(.unchecked, own: Self.isCut, Self.reaches, Self.reaches) == .down)
+        #expect(state(.unchecked, own: nil, Self.reaches, Self.unreachable) == .up)
+        #expect(state(.unchecked, own: nil, Self.reaches, Self.unreachable, Self.unreachable) == .unchecked)
+        #expect(state(.unchecked, own: Self.unreachable, Self.reaches, Self.reaches) == .down)
     }
 
-    @Test func a_majority_that_just_failed_is_a_reason_to_look_and_so_is_any_success_at_one_that_is_down() {
-        #expect(HealthRule.isInDoubt(.up, others: [Self.hasJustFailed]))
-        #expect(!HealthRule.isInDoubt(.up, others: [Self.isCut, Self.reaches]))
-        #expect(HealthRule.isInDoubt(.up, others: [Self.isCut, Self.reaches, Self.hasJustFailed]))
-        #expect(HealthRule.isInDoubt(.down, others: [Self.isCut, Self.isCut, Self.hasJustSucceeded]))
-        #expect(!HealthRule.isInDoubt(.down, others: [Self.isCut, Self.hasJustFailed]))
-        #expect(!HealthRule.isInDoubt(.up, others: []) && !HealthRule.isInDoubt(.unchecked, others: [Self.isCut]))
+    @Test func majority_failure_or_any_recovery_triggers_a_check() {
+        #expect(HealthRule.needsImmediateCheck(.up, others: [Self.hasJustFailed]))
+        #expect(!HealthRule.needsImmediateCheck(.up, others: [Self.unreachable, Self.reaches]))
+        #expect(HealthRule.needsImmediateCheck(.up, others: [Self.unreachable, Self.reaches, Self.hasJustFailed]))
+        #expect(HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded]))
+        #expect(!HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.hasJustFailed]))
+        #expect(!HealthRule.needsImmediateCheck(.up, others: []) && !HealthRule.needsImmediateCheck(.unchecked, others: [Self.unreachable]))
     }
 }

@@ -27,11 +27,11 @@ import Testing
         #expect(PanicRule(threshold: 50).usable([.up, .down, .ejected]) == [true, true, true])
     }
 
-    @Test func what_is_not_checked_yet_is_no_reason_for_panic() {
+    @Test func unchecked_backends_do_not_trigger_panic() {
         #expect(PanicRule(threshold: 0).usable([.unchecked, .unchecked]) == [false, false])
     }
 
-    @Test func what_an_operator_drains_is_neither_counted_nor_used() {
+    @Test func draining_backends_are_neither_counted_nor_used() {
         #expect(!PanicRule(threshold: 50).applies(to: [.draining, .draining, .up, .down]))
         #expect(PanicRule(threshold: 50).usable([.draining, .down, .down, .up]) == [false, true, true, true])
     }

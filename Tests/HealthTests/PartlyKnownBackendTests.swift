@@ -13,7 +13,7 @@ import Testing
 
     /// How often each member that knows the backend checked it between 100 s and 200 s.
     private func checks(by knowing: [String], candidates: [String]) -> [Int] {
-        var verdicts = knowing.map { ClusterHealthState(own: $0, timing: Self.timing, isAdded: true, now: .zero) }
+        var verdicts = knowing.map { ClusterHealthState(nodeName: $0, timing: Self.timing, isAdded: true, now: .zero) }
         var nextChecks = knowing.map { _ in 0 }
         var counts = knowing.map { _ in 0 }
         for index in verdicts.indices { _ = verdicts[index].assigned(to: candidates, now: .zero) }
@@ -22,21 +22,21 @@ import Testing
             for index in verdicts.indices {
                 _ = verdicts[index].tick(now: now)
                 guard verdicts[index].isChecking, nextChecks[index] <= second else { continue }
-                _ = verdicts[index].checked(reached, now: now)
+                _ = verdicts[index].recordCheck(reached, now: now)
                 nextChecks[index] = second + 5
                 if second >= 100 { counts[index] += 1 }
             }
             for (index, member) in knowing.enumerated() {
-                guard let word = verdicts[index].ownObservation(now: now) else { continue }
+                guard let word = verdicts[index].localObservation(now: now) else { continue }
                 for other in verdicts.indices where other != index {
-                    _ = verdicts[other].heard(from: member, word, now: now)
+                    _ = verdicts[other].receiveReport(from: member, word, now: now)
                 }
             }
         }
         return counts
     }
 
-    @Test func where_none_of_those_who_are_to_check_it_knows_it_one_other_does() {
+    @Test func one_member_checks_a_backend_that_no_checker_knows() {
         let candidates = ["a", "b", "c", "d", "e", "f", "g", "h"]
         #expect(checks(by: ["x"], candidates: candidates) == [20])
         #expect(checks(by: ["x", "y"], candidates: candidates) == [20, 0])
@@ -45,7 +45,7 @@ import Testing
         #expect(checks(by: ["x", "h", "e"], candidates: candidates) == [0, 0, 20])
     }
 
-    @Test func where_one_of_them_knows_it_the_others_rely_on_that_one() {
+    @Test func members_rely_on_the_checker_that_knows_the_backend() {
         #expect(checks(by: ["a", "c", "x"], candidates: ["b", "c", "d", "a"]) == [0, 20, 0])
     }
 }

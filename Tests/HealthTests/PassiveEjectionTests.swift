@@ -10,7 +10,7 @@ private struct EjectingPool {
     var nextEvent: Duration? { backends.compactMap(\.until).min() }
 
     mutating func failuresReached(_ index: Int, now: Duration) -> PassiveEjection.Outcome {
-        let isAllowed = ejectedCount < limits.most(of: backends.count)
+        let isAllowed = ejectedCount < limits.maxEjected(of: backends.count)
         return backends[index].failuresReached(limits, isAllowed: isAllowed, now: now)
     }
 
@@ -79,11 +79,11 @@ private struct EjectingPool {
 
     @Test func a_check_ends_an_ejection_for_broken_connections_alone() {
         let limits = PassiveEjection.Limits(base: .seconds(10), longest: .seconds(100), percentMax: 50)
-        for cause in [PassiveEjection.Cause.connections, .answers] {
+        for cause in [PassiveEjection.Cause.connections, .responses] {
             var ejection = PassiveEjection()
             _ = ejection.failuresReached(limits, isAllowed: true, cause: cause, now: .zero)
-            #expect(ejection.checked(now: .seconds(1)) == (cause == .connections))
-            #expect(ejection.isActive == (cause == .answers))
+            #expect(ejection.checkSucceeded(now: .seconds(1)) == (cause == .connections))
+            #expect(ejection.isActive == (cause == .responses))
         }
     }
 
@@ -92,7 +92,7 @@ private struct EjectingPool {
         let limits = PassiveEjection.Limits(base: .seconds(10), longest: .seconds(100), percentMax: 50)
         var ejection = PassiveEjection()
         _ = ejection.failuresReached(limits, isAllowed: true, cause: .connections, now: .zero)
-        #expect(ejection.checked(now: .seconds(2)) == true)
+        #expect(ejection.checkSucceeded(now: .seconds(2)) == true)
         _ = ejection.failuresReached(
             limits,
             isAllowed: true,
@@ -100,7 +100,7 @@ private struct EjectingPool {
             servedAt: servedAt.map { .seconds($0) },
             now: .seconds(4)
         )
-        #expect(ejection.checked(now: .seconds(5)) == isEnded)
+        #expect(ejection.checkSucceeded(now: .seconds(5)) == isEnded)
     }
 
     @Test func an_ejected_backend_is_not_ejected_again() {
@@ -116,7 +116,7 @@ private struct EjectingPool {
         var pool = pool(count, percent: percent)
         let outcomes = (0..<count).map { pool.failuresReached($0, now: .zero) }
         let ejected = PassiveEjection.Outcome.ejected(until: .seconds(10))
-        #expect(pool.limits.most(of: count) == expected)
+        #expect(pool.limits.maxEjected(of: count) == expected)
         #expect(pool.ejectedCount == expected)
         #expect(outcomes == (0..<count).map { $0 < expected ? ejected : .limitReached })
     }

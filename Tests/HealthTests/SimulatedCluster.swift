@@ -52,14 +52,14 @@ struct SimulatedCluster {
         nodes = (1...count).map {
             Node(
                 name: "lb-\($0)",
-                verdict: ClusterHealthState(own: "lb-\($0)", timing: timing, now: .zero),
+                verdict: ClusterHealthState(nodeName: "lb-\($0)", timing: timing, now: .zero),
                 history: Self.history(.unchecked)
             )
         }
         membersChanged()
     }
 
-    var living: [Node] { nodes.filter(\.isAlive) }
+    var live: [Node] { nodes.filter(\.isAlive) }
     var checkers: [Int] { nodes.indices.filter { nodes[$0].isAlive && nodes[$0].verdict.isChecking } }
 
     private static func history(_ state: CheckHistory.State) -> CheckHistory {
@@ -68,7 +68,7 @@ struct SimulatedCluster {
 
     /// Tells every node which nodes are alive and not drained.
     mutating func membersChanged() {
-        let able = living.filter { !$0.isDraining }.map(\.name)
+        let able = live.filter { !$0.isDraining }.map(\.name)
         let assignment = CheckerAssignment(members: able)
         let candidates = assignment.checkers(of: backend, count: CheckerAssignment.candidateCount)
         for index in nodes.indices where nodes[index].isAlive {
@@ -80,7 +80,7 @@ struct SimulatedCluster {
     mutating func kill(_ index: Int) {
         nodes[index].isAlive = false
         for other in nodes.indices where nodes[other].isAlive {
-            take(nodes[other].verdict.gone(nodes[index].name, now: now), at: other)
+            take(nodes[other].verdict.removeMember(nodes[index].name, now: now), at: other)
         }
         membersChanged()
     }
@@ -100,13 +100,13 @@ struct SimulatedCluster {
             nodes[index].checks += 1
             let transition = nodes[index].history.record(isSuccess: nodes[index].reaches)
             nodes[index].nextCheck = now + CheckSchedule(interval: Self.interval).nextDelay(using: &random)
-            take(nodes[index].verdict.checked(nodes[index].history, now: now), at: index)
-            if transition != .unchanged { tell(index) }
+            take(nodes[index].verdict.recordCheck(nodes[index].history, now: now), at: index)
+            if transition != .unchanged { broadcast(index) }
         }
         if let event = nodes[index].verdict.nextEvent, event <= now {
             take(nodes[index].verdict.tick(now: now), at: index)
         }
-        if nodes[index].nextTelling <= now { tell(index) }
+        if nodes[index].nextTelling <= now { broadcast(index) }
     }
 
     private mutating func take(_ change: ClusterHealthState.Change, at index: Int) {
@@ -120,7 +120,7 @@ struct SimulatedCluster {
             }
             if change.checks == .now { nodes[index].nextCheck = now }
         case .soon:
-            let delay = CheckSchedule(interval: Self.interval).soonDelay(
+            let delay = CheckSchedule(interval: Self.interval).fastDelay(
                 threshold: nodes[index].history.unhealthyThreshold,
                 using: &random
             )
@@ -129,19 +129,19 @@ struct SimulatedCluster {
         }
     }
 
-    private mutating func tell(_ index: Int) {
+    private mutating func broadcast(_ index: Int) {
         nodes[index].nextTelling = now + .seconds(1)
-        guard let observation = nodes[index].verdict.ownObservation(now: now) else { return }
+        guard let observation = nodes[index].verdict.localObservation(now: now) else { return }
         for other in nodes.indices where other != index && Double.random(in: 0..<1, using: &random) >= loss {
             let arrival = now + .milliseconds(Int.random(in: 0...200, using: &random))
-            let word = Message(
+            let message = Message(
                 from: nodes[index].name,
                 to: other,
                 observation: observation,
                 sentAt: now,
                 arrivesAt: arrival
             )
-            news.append(word)
+            news.append(message)
         }
     }
 
@@ -149,10 +149,10 @@ struct SimulatedCluster {
         let arrived = news.filter { $0.arrivesAt <= now }
         news.removeAll { $0.arrivesAt <= now }
         // The messages of a member arrive in their order, as gossip guarantees.
-        for word in arrived.sorted(by: { $0.sentAt < $1.sentAt }) where nodes[word.to].isAlive {
-            let isHeard = living.contains { $0.name == word.from }
+        for message in arrived.sorted(by: { $0.sentAt < $1.sentAt }) where nodes[message.to].isAlive {
+            let isHeard = live.contains { $0.name == message.from }
             guard isHeard else { continue }
-            take(nodes[word.to].verdict.heard(from: word.from, word.observation, now: now), at: word.to)
+            take(nodes[message.to].verdict.receiveReport(from: message.from, message.observation, now: now), at: message.to)
         }
     }
 }

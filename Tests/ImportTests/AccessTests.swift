@@ -20,8 +20,8 @@ import Testing
         )
         #expect(imported.outcome.remarks.contains { $0.kind == .refused })
         let route = try #require(imported.configuration.listeners[0].routes.first { $0.match.path == .prefix("/in") })
-        guard case .respond(let answer) = route.target else { return #expect(Bool(false), "\(imported.yaml)") }
-        #expect(answer.status == 403)
+        guard case .respond(let response) = route.target else { return #expect(Bool(false), "\(imported.yaml)") }
+        #expect(response.status == 403)
     }
 
     @Test("auth_basic off and satisfy any do not deny everyone")
@@ -51,7 +51,7 @@ import Testing
         let routes = own.configuration.listeners[0].routes
         func asks(_ path: String) -> Bool? {
             let route = routes.first { [.prefix(path), .regex(path + ".*")].contains($0.match.path) }
-            guard case .password(let passwords)? = route?.authentication else { return route.map { _ in false } }
+            guard case .basicAuth(let passwords)? = route?.authentication else { return route.map { _ in false } }
             return passwords.file == "/etc/nginx/users" && passwords.realm == "The team"
         }
         #expect(["/files", "/open", "/old"].map(asks) == [true, false, false], "\(own.yaml)")
@@ -74,7 +74,7 @@ import Testing
                 server a 10.0.0.1:80
             """
         )
-        guard case .password(let passwords)? = listed.configuration.listeners[0].routes.last?.authentication else {
+        guard case .basicAuth(let passwords)? = listed.configuration.listeners[0].routes.last?.authentication else {
             return #expect(Bool(false), "\(listed.yaml)")
         }
         #expect(passwords.users == ["bob": "{PLAIN}secret", "carol": "{PLAIN}other"])
@@ -98,10 +98,10 @@ import Testing
             }
             """
         )
-        guard case .service(let service)? = imported.configuration.listeners[0].routes.last?.authentication else {
+        guard case .forwardAuth(let service)? = imported.configuration.listeners[0].routes.last?.authentication else {
             return #expect(Bool(false), "\(imported.yaml)")
         }
-        #expect(service.path == "/oauth2/auth" && service.signIn == "/oauth2/sign_in")
+        #expect(service.path == "/oauth2/auth" && service.loginURL == "/oauth2/sign_in")
         #expect(service.copiedHeaders == ["x-auth-request-user"])
         #expect(imported.configuration.pools[service.pool].backends[0].name == "127.0.0.1:4180")
     }
@@ -191,7 +191,7 @@ import Testing
             others: files
         )
         #expect(imported.outcome.text.contains("# CERTIFICATE MISSING"))
-        #expect(imported.yaml.contains("routes:\n      \(CertificateTests.refusal)"), "\(imported.yaml)")
+        #expect(imported.yaml.contains("routes:\n      \(CertificateTests.rejection)"), "\(imported.yaml)")
     }
 
     @Test("a listener with invalid authentication settings denies all requests")

@@ -25,10 +25,10 @@ import Testing
             """,
             others: Self.pages
         )
-        let answers = try #require(imported.configuration.listeners.first).answers
-        #expect(answers.pages.map(\.path) == ["/srv/404.html", "/srv/50x.html"])
-        #expect(answers.pages.map(\.statuses) == [404...404, 500...599])
-        #expect(answers.intercepted?.map(\.lowerBound) == [404, 500, 502, 503, 504])
+        let responses = try #require(imported.configuration.listeners.first).responseSettings
+        #expect(responses.errorPages.map(\.path) == ["/srv/404.html", "/srv/50x.html"])
+        #expect(responses.errorPages.map(\.statuses) == [404...404, 500...599])
+        #expect(responses.interceptedStatuses?.map(\.lowerBound) == [404, 500, 502, 503, 504])
         #expect(imported.remarks == [])
     }
 
@@ -88,7 +88,7 @@ import Testing
             ("proxy_cookie_domain a.internal b.example;", "cookie_domains: {a.internal: b.example}", nil),
         ] as [(String, String?, String?)]
     )
-    func places(directives: String, expected: String?, remark: String?) throws {
+    func locationRewrites(directives: String, expected: String?, remark: String?) throws {
         let imported = try nginx("server { listen 81; location / { \(directives) proxy_pass http://10.0.0.1:80; } }")
         #expect(imported.yaml.contains("rewrite_back") == (expected != nil))
         #expect(imported.yaml.contains(expected ?? "\n"), "\(imported.yaml)")
@@ -96,7 +96,7 @@ import Testing
     }
 
     @Test("imports HAProxy error pages and compression per frontend and backend")
-    func haproxyAnswers() throws {
+    func haproxyResponses() throws {
         let imported = try haproxy(
             """
             defaults
@@ -120,9 +120,9 @@ import Testing
             others: ["/a.http": "", "/b.http": ""]
         )
         let listener = try #require(imported.configuration.listeners.first)
-        #expect(listener.answers.pages.map(\.path) == ["/a.http"] && listener.answers.compression?.isOn == true)
-        #expect(listener.routes.first?.answers.pages.map(\.path) == ["/b.http"])
-        #expect(listener.routes.first?.answers.compression?.types == ["image/png"])
+        #expect(listener.responseSettings.errorPages.map(\.path) == ["/a.http"] && listener.responseSettings.compression?.isEnabled == true)
+        #expect(listener.routes.first?.responseSettings.errorPages.map(\.path) == ["/b.http"])
+        #expect(listener.routes.first?.responseSettings.compression?.types == ["image/png"])
         #expect(imported.remarks == [])
     }
 }

@@ -24,8 +24,8 @@ import Testing
     func requiredByOne(other: String) throws {
         let yaml = try sites(other, Self.required).yaml
         #expect(yaml.contains("client_certificates: {ca: /ca.pem, verify_depth: 1, mode: optional}"), "\(yaml)")
-        let refusal = "- match: {host: b.example, maps: {client-verify: NONE}}\n        respond: {status: 400}"
-        #expect(yaml.contains("routes:\n      \(refusal)"), "\(yaml)")
+        let rejection = "- match: {host: b.example, maps: {client-verify: NONE}}\n        respond: {status: 400}"
+        #expect(yaml.contains("routes:\n      \(rejection)"), "\(yaml)")
     }
 
     @Test("a certificate from one server's CA is not accepted by another server")
@@ -45,7 +45,7 @@ import Testing
     }
 
     /// The first route of a listener that has lost its TLS.
-    static let refusal = "- match: {client: [0.0.0.0/0, \"::/0\", unix]}\n        respond: {status: 503}"
+    static let rejection = "- match: {client: [0.0.0.0/0, \"::/0\", unix]}\n        respond: {status: 503}"
 
     @Test(
         "a site without a usable certificate is not served in plaintext",
@@ -53,7 +53,7 @@ import Testing
     )
     func noneThere(certificate: String) throws {
         let imported = try nginx("server { listen 443 ssl; \(certificate) location / { proxy_pass http://10.0.0.1; } }")
-        #expect(imported.yaml.contains("routes:\n      \(Self.refusal)"), "\(imported.yaml)")
+        #expect(imported.yaml.contains("routes:\n      \(Self.rejection)"), "\(imported.yaml)")
         #expect(imported.configuration.listeners[0].routes.count == 2)
         #expect(imported.outcome.remarks.lines.contains { $0.contains("https returns 503 for all requests") })
     }

@@ -16,30 +16,30 @@ import Testing
     /// Expects a tested directive for each rule that can be `unneeded`.
     ///
     /// `neverUnneeded`: Argument-dependent rules that never resolve to `unneeded`.
-    private func expectProof(
+    private func expectCoverage(
         of entries: [String: DirectiveRule],
         families: [(String, DirectiveRule)] = [],
         by directives: [(name: String, words: [String])],
-        claimless: Set<String> = [],
+        neverUnneeded: Set<String> = [],
         sourceLocation: SourceLocation = #_sourceLocation
     ) {
         let all = entries.merging(families.map { ($0.0 + "*", $0.1) }) { first, _ in first }
         let claims = all.filter { _, rule in
             switch rule {
-            case .unneeded, .by: true
+            case .unneeded, .byArguments: true
             default: false
             }
         }
-        let proved = directives.compactMap { name, words -> String? in
+        let covered = directives.compactMap { name, words -> String? in
             let key = entries[name] != nil ? name : families.first { name.hasPrefix($0.0) }.map { $0.0 + "*" }
-            guard let key, case .unneeded? = all[key]?.chosen(for: words) else { return nil }
+            guard let key, case .unneeded? = all[key]?.resolved(for: words) else { return nil }
             return key
         }
-        let open = Set(claims.keys).subtracting(proved)
-        #expect(open.sorted() == claimless.sorted(), "in no case that is run", sourceLocation: sourceLocation)
-        for name in claimless {
+        let open = Set(claims.keys).subtracting(covered)
+        #expect(open.sorted() == neverUnneeded.sorted(), "in no case that is run", sourceLocation: sourceLocation)
+        for name in neverUnneeded {
             for word in ["on", "off", "signed"] {
-                if case .unneeded? = all[name]?.chosen(for: [word]) { Issue.record("\(name) \(word) is not proved") }
+                if case .unneeded? = all[name]?.resolved(for: [word]) { Issue.record("\(name) \(word) is not proved") }
             }
         }
     }
@@ -47,16 +47,16 @@ import Testing
     @Test("covers all unneeded nginx directives")
     func ofNginx() throws {
         let all = try NginxParser.directives(of: Self.text(of: "nginx-unneeded.conf"), file: "").flatMap {
-            [$0] + $0.flat
+            [$0] + $0.descendants
         }
         let upstreams = all.filter { $0.name == "upstream" }.flatMap { $0.block ?? [] }
-        expectProof(
+        expectCoverage(
             of: NginxDirectiveTable.rules,
-            families: NginxDirectiveTable.families,
+            families: NginxDirectiveTable.prefixRules,
             by: all.filter { !upstreams.contains($0) }.map { ($0.name, $0.arguments) },
-            claimless: ["auth_jwt_type", "http2", "modsecurity"]
+            neverUnneeded: ["auth_jwt_type", "http2", "modsecurity"]
         )
-        expectProof(
+        expectCoverage(
             of: NginxDirectiveTable.upstream,
             by: upstreams.map { ($0.name, $0.arguments) }
         )
@@ -67,15 +67,15 @@ import Testing
         let lines = try ["", "-daemon", "-process"].flatMap { name in
             try HAProxySection.sections(of: Self.text(of: "haproxy-unneeded\(name).cfg"), file: "").flatMap(\.lines)
         }
-        expectProof(
+        expectCoverage(
             of: HAProxyKeywordTable.rules,
-            families: HAProxyKeywordTable.families,
+            families: HAProxyKeywordTable.prefixRules,
             by: lines.map { ($0.name, $0.arguments) }
         )
         for (keyword, table) in [("server", HAProxyKeywordTable.server), ("bind", HAProxyKeywordTable.bind)] {
             let words = lines.filter { $0.name == keyword }.flatMap(\.arguments)
             let used = zip(words, words.dropFirst() + [""]).map { (name: $0, words: [$1]) }
-            expectProof(of: table.mapValues(\.rule), by: used)
+            expectCoverage(of: table.mapValues(\.rule), by: used)
         }
     }
 
@@ -85,14 +85,14 @@ import Testing
         #expect(all.flatMap(\.remarks) == [])
         // Remarks name a field without its message, but a filter with its full prefix.
         func name(_ text: String) -> String { String(text.split(separator: ".").last ?? "") }
-        let claims = EnvoyFieldTable.different.merging(EnvoyFieldTable.filters) { first, _ in first }.compactMap { key, rule in
+        let claims = EnvoyFieldTable.differences.merging(EnvoyFieldTable.filters) { first, _ in first }.compactMap { key, rule in
             switch rule {
-            case .unneeded, .by: name(key)
+            case .unneeded, .byArguments: name(key)
             default: nil
             }
         }
         let entries = EnvoyFieldTable.unneeded.union(claims).map { ($0, DirectiveRule.unneeded("")) }
-        expectProof(
+        expectCoverage(
             of: Dictionary(uniqueKeysWithValues: entries),
             by: all.flatMap(\.outcome.remarks).map { (name($0.directive), []) }
         )

@@ -139,7 +139,7 @@ import Testing
     func services() throws {
         let filters = Self.service("/api/authz/ext-authz/")
         let guarded = try imported(filters: filters)
-        guard case .service(let service)? = guarded.configuration.listeners[0].routes[0].authentication else {
+        guard case .forwardAuth(let service)? = guarded.configuration.listeners[0].routes[0].authentication else {
             return #expect(Bool(false), "\(guarded.yaml)")
         }
         #expect(service.path == "/api/authz/forward-auth" && guarded.configuration.pools[service.pool].name == "auth")
@@ -182,7 +182,7 @@ import Testing
         let unknown =
             "{require_client_certificate: true, common_tls_context: {tls_certificate_sds_secret_configs: [{name: own}]}}"
         let closed = try self.imported(chain: "transport_socket: {typed_config: \(unknown)}")
-        #expect(closed.yaml.contains(CertificateTests.refusal), "\(closed.yaml)")
+        #expect(closed.yaml.contains(CertificateTests.rejection), "\(closed.yaml)")
     }
 
     @Test(

@@ -117,20 +117,20 @@ import Testing
         #expect(imported.outcome.remarks.map(\.directive) == [field])
     }
 
-    @Test func reasonsAndFieldsOfRetriesAreNamed() throws {
+    @Test func reportsUnsupportedRetrySettings() throws {
         let policy = "{retry_on: \"5xx,unavailable\", retry_back_off: {base_interval: 1s}}"
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a, retry_policy: \(policy)}}]")
         #expect(Set(imported.outcome.remarks.map(\.directive)) == ["retry_back_off", "retry_on: unavailable"])
     }
 
     @Test(arguments: ["{filename: /gone/ca.pem}", "{inline_string: a}"])
-    func aPoolWithoutItsAuthoritiesTrustsNobody(authorities: String) throws {
+    func poolWithMissingCATrustsNoBackend(authorities: String) throws {
         let part = Self.verified.replacing("CHECKS", with: "{trusted_ca: \(authorities)}")
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
         #expect(imported.yaml.contains("tls: {server_name: ca-missing.invalid}"), "\(imported.yaml)")
     }
 
-    @Test func aRawBufferIsNoTLS() throws {
+    @Test func rawBufferIsPlaintext() throws {
         let part = "transport_socket: {name: envoy.transport_sockets.raw_buffer, typed_config: {}}"
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
         #expect(!imported.yaml.contains("tls"), "\(imported.yaml)")

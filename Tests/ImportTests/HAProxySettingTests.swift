@@ -22,13 +22,13 @@ import Testing
     }
 
     @Test("reports retries above the maximum", arguments: [(2, 3, false), (4, 5, false), (5, 5, true)])
-    func attempts(retries: Int, written: Int, isTold: Bool) throws {
+    func attempts(retries: Int, written: Int, isReported: Bool) throws {
         let imported = try site("", backend: "retries \(retries)\n    server a 10.0.0.1:80")
         #expect(imported.configuration.pools.first?.retries?.attempts == written, "\(imported.yaml)")
-        #expect(imported.remarks == (isTold ? ["8 changed retries \(retries)"] : []))
+        #expect(imported.remarks == (isReported ? ["8 changed retries \(retries)"] : []))
         let location = "proxy_next_upstream_tries \(retries + 1); proxy_pass http://10.0.0.1;"
         let other = try nginx("server { listen 80; location / { \(location) } }")
-        #expect(other.remarks == (isTold ? ["1 changed proxy_next_upstream_tries \(retries + 1)"] : []))
+        #expect(other.remarks == (isReported ? ["1 changed proxy_next_upstream_tries \(retries + 1)"] : []))
     }
 
     @Test("an errorfile with another status becomes a static response")
@@ -48,10 +48,10 @@ import Testing
             """,
             others: ["/robots.http": page]
         )
-        guard case .respond(let answer)? = imported.configuration.listeners[0].routes.first?.target else {
+        guard case .respond(let response)? = imported.configuration.listeners[0].routes.first?.target else {
             return #expect(Bool(false), "\(imported.yaml)")
         }
-        #expect(answer.status == 200 && imported.yaml.contains(#"body: "User-agent: *\n""#), "\(imported.yaml)")
+        #expect(response.status == 200 && imported.yaml.contains(#"body: "User-agent: *\n""#), "\(imported.yaml)")
     }
 
     @Test("reports an unsupported bind address")
@@ -78,7 +78,7 @@ import Testing
     }
 
     @Test("other deny actions still deny")
-    func refusals() throws {
+    func rejections() throws {
         let said = try site(
             #"http-request deny deny_status 429 content-type text/plain string "too much" if { path /in }"#
         )

@@ -6,7 +6,7 @@ import Testing
 
 /// Any input must yield a valid configuration, with unsupported directives reported.
 @Suite("Import fuzz tests") struct ImportFuzzTests {
-    private static let nginxPieces = [
+    private static let nginxTokens = [
         "server {", "location / {", "location ~ \\.x$ {", "location /a {", "location = /b {", "}", "}", "}",
         "upstream u {", "server 10.0.0.1:80;",
         "proxy_pass http://u;", "proxy_pass http://u/x/;", "return 301 https://$host$request_uri;", "return 404;",
@@ -18,7 +18,7 @@ import Testing
         "location @f {", "limit_except GET {", "unheard_of 1;", "map $uri $m {", "default 1;", "http {",
         "client_max_body_size 0;", "'", "\"", "\\",
     ]
-    private static let haproxyPieces = [
+    private static let haproxyTokens = [
         "global\n", "defaults\n mode http\n", "frontend f\n", "backend b\n", "listen l\n", " bind :80\n",
         " bind :443 ssl crt /x\n", " server a 10.0.0.1:80 check\n",
         " server a 10.0.0.1:80 weight 0\n", " acl a path_beg /x\n", " acl a hdr(host) y\n", " use_backend b if a\n",
@@ -32,7 +32,7 @@ import Testing
     ]
 
     private func attempt(_ text: String, _ product: SourceProduct) throws {
-        let importer = Importer(surroundings: TestFiles(files: ["file": text]), checkRegex: { _ in nil })
+        let importer = Importer(environment: TestFiles(files: ["file": text]), checkRegex: { _ in nil })
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
             outcome = try importer.outcome(of: ["file"], for: product)
@@ -46,9 +46,9 @@ import Testing
         try #require(!isDirective || outcome.remarks.contains { $0.directive.hasPrefix("unheard_of") }, "\(text)")
     }
 
-    @Test func filesOfNginxMakeWhatCanBeUsed() async throws {
-        try await tryInputs(400) { maker in
-            var text = maker.text(of: Self.nginxPieces, below: 24)
+    @Test func nginxInputYieldsValidConfiguration() async throws {
+        try await checkProperty(400) { maker in
+            var text = maker.text(of: Self.nginxTokens, below: 24)
             // Balance the braces of most inputs.
             let open = text.count { $0 == "{" } - text.count { $0 == "}" }
             if open > 0 { text += String(repeating: "}", count: open) }
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func filesOfHAProxyMakeWhatCanBeUsed() async throws {
-        try await tryInputs(400) { maker in try attempt(maker.text(of: Self.haproxyPieces, below: 24), .haproxy) }
+    @Test func haproxyInputYieldsValidConfiguration() async throws {
+        try await checkProperty(400) { maker in try attempt(maker.text(of: Self.haproxyTokens, below: 24), .haproxy) }
     }
 }

@@ -42,7 +42,7 @@ import Testing
         let routes = imported.configuration.listeners[0].routes
         let open = try #require(routes.first { $0.match.path == .prefix("/open") })
         #expect(open.requestHeaders.remove.prefix(2) == ["x-remote-user", "x-country"])
-        guard case .password(let passwords)? = routes.last?.authentication else { return #expect(Bool(false)) }
+        guard case .basicAuth(let passwords)? = routes.last?.authentication else { return #expect(Bool(false)) }
         #expect(passwords.userHeader?.lowercased() == "x-remote-user")
         #expect(routes.last?.requestHeaders.remove == ["x-country", "x_country"])
         #expect(imported.remarks.contains { $0.contains("X-Country") })
@@ -137,7 +137,7 @@ import Testing
     }
 
     @Test("trusts a TLS-terminating proxy, unless routes match on the client IP")
-    func fronts() throws {
+    func trustedProxies() throws {
         let redirect = #"if ($http_x_forwarded_proto != "https") { return 301 https://$host$request_uri; }"#
         let imported = try nginx("server { listen 81; \(redirect) location / { proxy_pass http://10.0.0.1; } }")
         #expect(imported.yaml.contains("trusted_proxies: [10.0.0.0/8, "), "\(imported.yaml)")
@@ -273,7 +273,7 @@ import Testing
     }
 
     @Test("capture groups in a response rule do not affect the path")
-    func answerGroups() throws {
+    func responseGroups() throws {
         let imported = try site(
             "http-response replace-value X-Old ^(.*)$ new-\\1",
             backend: "http-request set-path %[path,regsub(^/in/,/new/)]\n    server a 10.0.0.1:80"
@@ -282,7 +282,7 @@ import Testing
     }
 
     @Test("reports forwarded headers if no proxy is trusted")
-    func untrustedFronts() throws {
+    func untrustedProxies() throws {
         let rule = "use_backend other if { hdr(x-forwarded-user) root }"
         let believed = try site(rule)
         #expect(believed.yaml.contains("trusted_proxies") && believed.remarks == [])

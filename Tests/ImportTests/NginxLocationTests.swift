@@ -54,8 +54,8 @@ import Testing
         )
         let served = imported.yaml.split(separator: "\n      - ").filter { $0.contains("pool: ") }
         #expect(served.map { $0.contains("methods: [GET, HEAD]") } == [true, true], "\(imported.yaml)")
-        let refusals = imported.yaml.split(separator: "\n      - ").filter { $0.contains("status: 403") }
-        #expect(refusals.map { $0.contains("headers") } == [false], "\(imported.yaml)")
+        let rejections = imported.yaml.split(separator: "\n      - ").filter { $0.contains("status: 403") }
+        #expect(rejections.map { $0.contains("headers") } == [false], "\(imported.yaml)")
     }
 
     @Test("a protected page is not served as a fallback")
@@ -85,7 +85,7 @@ import Testing
     }
 
     @Test("trailing-slash redirects and denials get their location's headers")
-    func ownAnswers() throws {
+    func ownResponses() throws {
         let yaml = try server(
             "add_header A b always; location /in/ { proxy_pass http://10.0.0.1; } location /out { deny all; }"
         ).yaml
@@ -101,7 +101,7 @@ import Testing
     }
 
     @Test("a nested location gets a trailing-slash redirect with expires")
-    func innerFolder() throws {
+    func innerDirectory() throws {
         let yaml = try server("location /a/ { location /a/b/ { expires 1h; proxy_pass http://10.0.0.1; } }").yaml
         let route =
             "- match: {path: /a/b}\n        response_headers: {add: {Cache-Control: \"max-age=3600\"}}\n        redirect: {path: /a/b/}"

@@ -130,8 +130,8 @@ import Testing
     )
     func types(location: String, type: String?) throws {
         let (all, imported) = try routes("location \(location)")
-        guard case .respond(let answer)? = all.first?.target else { return #expect(Bool(false), "\(imported.yaml)") }
-        #expect(answer.headers.first { $0.name == "content-type" }?.value == type, "\(imported.yaml)")
+        guard case .respond(let response)? = all.first?.target else { return #expect(Bool(false), "\(imported.yaml)") }
+        #expect(response.headers.first { $0.name == "content-type" }?.value == type, "\(imported.yaml)")
     }
 
     @Test("reports features that cannot be turned off")
@@ -151,7 +151,7 @@ import Testing
         let (all, imported) = try routes(
             "location / { auth_request /auth/check; proxy_pass http://10.0.0.1; } \(location)"
         )
-        guard case .service(let service)? = all.last?.authentication else {
+        guard case .forwardAuth(let service)? = all.last?.authentication else {
             return #expect(Bool(false), "\(imported.yaml)")
         }
         #expect(service.path == "/auth/check")
@@ -164,13 +164,13 @@ import Testing
             "location /a { rewrite ^/a(.*)$ /b$1 last; } location /b { rewrite ^/b(.*)$ /a$1 last; }",
         ]
     )
-    func circles(locations: String) throws {
+    func loops(locations: String) throws {
         let (_, imported) = try routes("root /srv/www; \(locations)")
         #expect(imported.remarks.contains { $0.contains("unserved") }, "\(imported.remarks)")
     }
 
     @Test("a redirect for /old/ leaves /old to its location")
-    func redirectedFolder() throws {
+    func redirectedDirectory() throws {
         let redirect = "rewrite ^/old/(.*)$ /new/$1 permanent;"
         let (all, _) = try routes("\(redirect) location = /old { return 410; }")
         #expect(all.prefix(2).map(\.match.path) == [.regex("/old/(.*)"), .exact("/old")])

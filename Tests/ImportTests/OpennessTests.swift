@@ -32,7 +32,7 @@ import Testing
             }
             """
         let configuration = try nginx(text, others: ["/a.pem": ""]).configuration
-        #expect(configuration.listeners.first?.tls?.clientCertificates?.depth == depth)
-        #expect(configuration.pools.first?.tls?.depth == depth)
+        #expect(configuration.listeners.first?.tls?.clientCertificates?.verifyDepth == depth)
+        #expect(configuration.pools.first?.tls?.verifyDepth == depth)
     }
 }

@@ -30,7 +30,7 @@ struct PackagedHostTests {
             "/etc/nginx/nginx.conf": text, "/etc/apus/apus.yaml": own, "/usr/share/apus/apus.yaml": Self.packaged,
         ])
         let host = PackagedHost(files: Self.host.files, sockets: sockets)
-        let outcome = try Importer(surroundings: files, checkRegex: { _ in nil })
+        let outcome = try Importer(environment: files, checkRegex: { _ in nil })
             .outcome(of: ["/etc/nginx/nginx.conf"], for: .nginx, on: host)
         #expect(outcome.errors == [], "\(outcome.text)")
         let configuration = try Configuration.load(

@@ -12,7 +12,7 @@ import Testing
         var product: SourceProduct
         var rows: Int
         /// Templates in which `ROW` is replaced with the row's directive.
-        var surroundings: [String: String]
+        var environment: [String: String]
         var testDescription: String { name }
     }
 
@@ -21,7 +21,7 @@ import Testing
             name: "coming-from-nginx.md",
             product: .nginx,
             rows: 48,
-            surroundings: [
+            environment: [
                 "`upstream`":
                     "upstream web { server 10.0.1.10:8000; ROW } server { location / { proxy_pass http://web; } }",
                 "`server`": "server { ROW location / { proxy_pass http://10.0.1.10:8000; } }",
@@ -35,7 +35,7 @@ import Testing
             name: "coming-from-haproxy.md",
             product: .haproxy,
             rows: 37,
-            surroundings: [
+            environment: [
                 "`frontend`": "frontend web\n mode http\n bind :8080\n ROW\n default_backend other\n"
                     + "backend app\n server a 10.0.1.10:8000\nbackend other\n server b 10.0.1.12:8000\n",
                 "`backend`":
@@ -66,13 +66,13 @@ import Testing
             let cells = line.replacing("\\|", with: "\u{1}").split(separator: "|").map { cell in
                 cell.matches(of: /`([^`]*)`/).map { String($0.output.1).replacing("\u{1}", with: "|") }
             }
-            if let title = page.surroundings.keys.first(where: {
+            if let title = page.environment.keys.first(where: {
                 line.hasPrefix("| in a \($0)") || line.hasPrefix("| in an \($0)")
             }) {
                 heading = title
                 continue
             }
-            guard cells.count >= 2, let row = cells[0].first, let around = page.surroundings[heading] else { continue }
+            guard cells.count >= 2, let row = cells[0].first, let around = page.environment[heading] else { continue }
             count += 1
             let maps = ["/a.map": "a.example app\n", "/b.map": "192.0.2.0/24 spam\n", "/c.map": "/a/ one\n"]
             let files = ["/a.pem": "", "/a.key": "", "/a.http": "", "/srv/404.html": ""].merging(maps) { $1 }

@@ -22,8 +22,8 @@ import Testing
             "location /api/ { proxy_pass http://10.0.0.1; } location / { expires 1h; add_header X-A b always; }"
         )
         let files = try #require(try routes(of: imported).last)
-        #expect(files.files?.folder == "/srv/www" && files.responseHeaders.add.map(\.name) == ["X-A"])
-        #expect(files.answers.rules?.contains { $0.expiry == .after(.seconds(3_600)) } == true, "\(imported.yaml)")
+        #expect(files.files?.directory == "/srv/www" && files.responseHeaders.add.map(\.name) == ["X-A"])
+        #expect(files.responseSettings.rules?.contains { $0.expiry == .after(.seconds(3_600)) } == true, "\(imported.yaml)")
     }
 
     @Test("a proxy location's rate limit does not apply to static files")
@@ -58,13 +58,13 @@ import Testing
     func filesOfApplication() throws {
         let imported = try site("location / { try_files $uri /index.php?$args; }")
         let last = try #require(try routes(of: imported).last)
-        guard case .respond(let answer) = last.target else { return #expect(Bool(false), "\(imported.yaml)") }
-        #expect(last.files?.places == ["${path}"] && answer.status == 501)
+        guard case .respond(let response) = last.target else { return #expect(Bool(false), "\(imported.yaml)") }
+        #expect(last.files?.tryPaths == ["${path}"] && response.status == 501)
         #expect(imported.remarks.contains("1 unserved try_files $uri /index.php?$args"))
     }
 
     @Test("directory requests go to the fallback if try_files omits them")
-    func folders() throws {
+    func directories() throws {
         let imported = try site(
             "location / { try_files $uri @app; } location @app { proxy_set_header Host $host; proxy_pass http://10.0.0.1; }"
         )
@@ -110,7 +110,7 @@ import Testing
     func expiryByType() throws {
         let map = "map $sent_http_content_type $time { default off; text/html epoch; ~image/ 30d; }"
         let imported = try nginx("\(map) server { root /srv/www; expires $time; }")
-        let rules = try #require(try routes(of: imported).first?.answers.rules)
+        let rules = try #require(try routes(of: imported).first?.responseSettings.rules)
         #expect(rules.map(\.expiry) == [.after(.seconds(30 * 86_400)), .past], "\(imported.yaml)")
         #expect(imported.remarks == [Self.hidden])
     }
@@ -136,10 +136,10 @@ import Testing
             ("location /a/ { root /srv/sites/$host/www; }", "/srv/sites", "/${host}/www${path}"),
         ]
     )
-    func otherPaths(location: String, folder: String, path: String) throws {
+    func otherPaths(location: String, directory: String, path: String) throws {
         let imported = try site(location)
-        let route = try routes(of: imported).first { $0.files?.folder == folder && $0.rewrite.path == .whole(path) }
-        #expect(route?.target == .respond(Route.missingFile), "\(imported.yaml)")
+        let route = try routes(of: imported).first { $0.files?.directory == directory && $0.rewrite.path == .whole(path) }
+        #expect(route?.target == .respond(Route.notFoundResponse), "\(imported.yaml)")
         #expect(!imported.remarks.contains { $0.contains("unserved") }, "\(imported.remarks)")
     }
 
@@ -173,9 +173,9 @@ import Testing
             ("location / { }", "a POST to", false),
         ]
     )
-    func differences(directives: String, text: String, isTold: Bool) throws {
+    func differences(directives: String, text: String, isReported: Bool) throws {
         let imported = try site(directives)
-        #expect(imported.outcome.text.replacing("\n#  ", with: "").contains(text) == isTold, "\(imported.outcome.text)")
+        #expect(imported.outcome.text.replacing("\n#  ", with: "").contains(text) == isReported, "\(imported.outcome.text)")
     }
 
     @Test("denied clients get the error page, which stays internal")
@@ -187,15 +187,15 @@ import Testing
         let all = try routes(of: imported)
         #expect(all.first?.match.path == .exact("/no.html") && all.first?.files == nil, "\(imported.yaml)")
         let pages =
-            try #require(imported.configuration.listeners.first).answers.pages
-            + (all.first { $0.match.path == .prefix("/shut") }?.answers.pages ?? [])
+            try #require(imported.configuration.listeners.first).responseSettings.errorPages
+            + (all.first { $0.match.path == .prefix("/shut") }?.responseSettings.errorPages ?? [])
         #expect(pages.map(\.path) == ["/srv/www/no.html"], "\(imported.yaml)")
     }
 
     @Test("a 404 fallback page becomes a path to try")
     func missingPage() throws {
         let imported = try site("error_page 404 =200 /index.html;")
-        #expect(try routes(of: imported).first?.files?.places == ["${path}", "${path}/", "/index.html"])
+        #expect(try routes(of: imported).first?.files?.tryPaths == ["${path}", "${path}/", "/index.html"])
         #expect(imported.remarks == [Self.hidden])
     }
 
@@ -227,7 +227,7 @@ import Testing
         for text in [directive, "location / { \(directive) }"]
         where !directive.contains("proxy_pass") || text != directive {
             let imported = try site(text)
-            #expect(try routes(of: imported).last?.files?.places == places, "\(imported.yaml)")
+            #expect(try routes(of: imported).last?.files?.tryPaths == places, "\(imported.yaml)")
         }
     }
 

@@ -35,13 +35,13 @@ struct Imported {
     }
     /// The remarks on directives that were not imported exactly.
     var remarks: [String] {
-        outcome.remarks.filter { $0.kind != .unneeded }.map { "\($0.place.line) \($0.kind) \($0.directive)" }
+        outcome.remarks.filter { $0.kind != .unneeded }.map { "\($0.position.line) \($0.kind) \($0.directive)" }
     }
 
     /// Imports a file, with others that it may include; fails when Apus refuses the resulting configuration.
     init(_ text: String, _ name: String, others: [String: String] = [:], from product: SourceProduct? = nil) throws {
         let files = TestFiles(files: others.merging([name: text]) { $1 })
-        outcome = try Importer(surroundings: files, checkRegex: { _ in nil }).outcome(of: [name], for: product)
+        outcome = try Importer(environment: files, checkRegex: { _ in nil }).outcome(of: [name], for: product)
         #expect(outcome.errors == [], "\(outcome.text)")
         configuration = try Configuration.load(yaml: outcome.text, file: "apus.yaml", checkRegex: { _ in nil })
     }

@@ -72,7 +72,7 @@ struct AnnotationTests {
 
     @Test("every supported annotation has a sample, except canary options")
     func allAreTried() {
-        let applied = AnnotationTable.fates.filter { $0.value == .applied }.keys.filter { !$0.contains("canary-") }
+        let applied = AnnotationTable.supportByName.filter { $0.value == .applied }.keys.filter { !$0.contains("canary-") }
         #expect(Set(applied) == Set(Self.samples.flatMap(\.keys)))
     }
 
@@ -137,7 +137,7 @@ struct AnnotationTests {
         #expect(outcome.targets == ["403", "web.80@a.shop", "web.80@a.shop"])
         #expect(outcome.routes.map { $0.match.client?.ranges.count } == [1, 2, nil])
         #expect(outcome.routes.map { $0.authentication != nil } == [false, false, true])
-        #expect(Set(outcome.routes.dropFirst().map(\.countedAs)) == ["ingress shop/a"])
+        #expect(Set(outcome.routes.dropFirst().map(\.limitScope)) == ["ingress shop/a"])
     }
 
     @Test("external_hosts permits auth services in other namespaces or outside the cluster")
@@ -145,7 +145,7 @@ struct AnnotationTests {
         let keys = ", external_hosts: ['*.login.svc', login.test]"
         #expect(try outcome(["auth-url": "http://a.login.svc:81/"], keys).ports == ["shop/web:80", "login/a:81"])
         guard
-            case .service(let service) = try outcome(["auth-url": "https://login.test/a"], keys).routes[0]
+            case .forwardAuth(let service) = try outcome(["auth-url": "https://login.test/a"], keys).routes[0]
                 .authentication
         else {
             Issue.record("no auth service is configured")
@@ -162,7 +162,7 @@ struct AnnotationTests {
 
     @Test("no annotation value causes a crash or bypasses authentication")
     func anyValues() throws {
-        let names = AnnotationTable.fates.keys.sorted().filter {
+        let names = AnnotationTable.supportByName.keys.sorted().filter {
             !["auth-type", "auth-secret", "satisfy"].contains($0)
         }
         let values =
@@ -183,8 +183,8 @@ struct AnnotationTests {
     func backendTrust() throws {
         let outcome = try outcome(Self.samples[9])
         let tls = try #require(outcome.whole.pools.first?.tls)
-        #expect(tls.verifies && tls.depth == 2 && tls.minimum == .version13)
-        #expect(tls.supplied?.authorities == Array("authority".utf8))
+        #expect(tls.verifies && tls.verifyDepth == 2 && tls.minimumVersion == .version13)
+        #expect(tls.supplied?.caCertificates == Array("authority".utf8))
         #expect(tls.supplied?.certificate?.key == Array("key".utf8))
         #expect(outcome.ports == ["shop/web:80 or shop/sorry"] && outcome.routes.map(\.isTraced) == [false])
     }
@@ -192,7 +192,7 @@ struct AnnotationTests {
     @Test("custom-http-errors and global-rate-limit")
     func errorsAndGlobalLimit() throws {
         let route = try #require(try outcome(Self.samples[10]).routes.first)
-        #expect(route.answers.intercepted == [404...404, 503...503])
+        #expect(route.responseSettings.interceptedStatuses == [404...404, 503...503])
         let limit = try #require(route.rateLimit)
         #expect(limit.requests == 7 && limit.period == .seconds(60) && limit.key != nil && limit.except.count == 1)
     }

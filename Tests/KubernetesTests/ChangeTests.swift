@@ -46,13 +46,13 @@ import Testing
             case .split(let shares, _): indices = shares.compactMap(\.pool)
             default: target = "\(route.target)"
             }
-            if case .service(let service) = route.authentication { indices.append(service.pool) }
+            if case .forwardAuth(let service) = route.authentication { indices.append(service.pool) }
             let place = "\(route.match.hosts) \(String(describing: route.match.path))"
             return "\(place) \(route.authentication != nil) \(target) \(indices.map { pools[$0].name })"
         }
         let tls = outcome.whole.listeners[1].tls
         return routes + pools.map { "\($0.name) \($0.sources)" }.sorted() + outcome.faults + outcome.ports.sorted()
-            + (tls?.supplied.map { "\($0)" } ?? []) + (tls?.automatic ?? [])
+            + (tls?.supplied.map { "\($0)" } ?? []) + (tls?.acmeNames ?? [])
     }
 
     @Test("incremental updates match a fresh translation", arguments: [false, true])
@@ -87,8 +87,8 @@ import Testing
         func renewed() -> [Int] {
             let after = world.join().whole
             defer { before = after }
-            let known = Set(before.listeners[1].added.map(ObjectIdentifier.init))
-            let groups = after.listeners[1].added.filter { !known.contains(ObjectIdentifier($0)) }
+            let known = Set(before.listeners[1].dynamicRoutes.map(ObjectIdentifier.init))
+            let groups = after.listeners[1].dynamicRoutes.filter { !known.contains(ObjectIdentifier($0)) }
             #expect(groups.allSatisfy { $0.routes.count <= 256 })
             return [groups.count, after.pools.indices(differingFrom: before.pools).count]
         }
@@ -108,12 +108,12 @@ import Testing
         var book = IngressHostIndex(source: try world.source, defaults: IngressDefaults())
         let all = world.objects.ingresses.mapValues(ServedIngress.init)
         for served in all.values { book.add(served) }
-        _ = book.settle()
+        _ = book.recompute()
         func add(_ key: String, _ annotations: [String: String] = [:], path: String) throws -> Set<String> {
             try world.ingress(key, annotations, path: path)
             let served = ServedIngress(try #require(world.objects.ingresses[key]))
             book.add(served)
-            return book.settle().union(book.neighbours(of: served)).subtracting([key])
+            return book.recompute().union(book.relatedIngresses(of: served)).subtracting([key])
         }
         #expect(try add("shop/new", path: "/new") == [])
         #expect(try add("shop/canary", ["canary": "true"], path: "/a3") == ["shop/a3"])
@@ -121,7 +121,7 @@ import Testing
         #expect(try add("shop/login", path: "/login") == ["shop/asking"])
         #expect(try add("shop/shorter", path: "/log") == [])
         book.remove(try #require(all["shop/a0"]))
-        #expect(book.settle() == ["shop/a1"])
+        #expect(book.recompute() == ["shop/a1"])
         #expect(try add("shop/regex", ["use-regex": "true"], path: "/x").count == 23)
     }
 
@@ -137,12 +137,12 @@ import Testing
                 world.objects.set(Ingress?.none, at: "shop/\(name)")
                 if let path = paths[name] { try world.ingress("shop/\(name)", path: path) }
             }
-            let byAge = world.objects.ingresses.values.sorted { $0.metadata.age < $1.metadata.age }.map(\.metadata.name)
+            let byAge = world.objects.ingresses.values.sorted { $0.metadata.creationOrder < $1.metadata.creationOrder }.map(\.metadata.name)
             var taken: Set<String?> = []
             let owners = byAge.filter { taken.insert(paths[$0]).inserted }
             let expected = (2...5).reversed().flatMap { length in owners.filter { paths[$0]?.count == length } }
             let outcome = world.join()
-            #expect(outcome.routes.map(\.countedAs) == expected.map { "ingress shop/\($0)" }, "round \(round)")
+            #expect(outcome.routes.map(\.limitScope) == expected.map { "ingress shop/\($0)" }, "round \(round)")
             #expect(zip(outcome.targets, expected).allSatisfy { $0.hasSuffix("\($1).shop") })
             #expect(outcome.faults.count == byAge.count - owners.count)
         }

@@ -78,7 +78,7 @@ struct GatewayRouteTests {
         try world.add(Namespace.self, "blog", #""spec": {}"#, metadata: #", "labels": {"team": "b"}"#)
         try world.route("blog/a", "{}")
         #expect(try world.settle().gatewayRoutes.count == (isTaken ? 1 : 0))
-        #expect(world.routeFlaws("blog/a") == [isTaken ? "" : "Accepted=False:NotAllowedByListeners"])
+        #expect(world.routeErrors("blog/a") == [isTaken ? "" : "Accepted=False:NotAllowedByListeners"])
         #expect(world.objects.gateways["shop/gate"]?.status?.listeners?.first?.attachedRoutes == (isTaken ? 1 : 0))
     }
 
@@ -92,8 +92,8 @@ struct GatewayRouteTests {
         try world.object(GRPCRoute.self, "shop/calls", KubernetesFixture.routeSpec("{}", hosts: ["*.test"]))
         #expect(try world.settle().gatewayTargets == ["web.80", "404"])
         let reasons = ["port": "NoMatchingParent", "host": "NoMatchingListenerHostname", "calls": "HostnameConflict"]
-        for (name, reason) in reasons { #expect(world.routeFlaws("shop/\(name)") == ["Accepted=False:\(reason)"]) }
-        #expect(world.routeFlaws("shop/mesh") == [])
+        for (name, reason) in reasons { #expect(world.routeErrors("shop/\(name)") == ["Accepted=False:\(reason)"]) }
+        #expect(world.routeErrors("shop/mesh") == [])
     }
 
     @Test(
@@ -120,7 +120,7 @@ struct GatewayRouteTests {
         try world.route("shop/a", #"{"backendRefs": [\#(far)]}"#)
         let outcome = try world.settle()
         #expect(outcome.gatewayTargets == [isGranted ? "web.blog.80" : "500"] && outcome.ports.isEmpty != isGranted)
-        #expect(world.routeFlaws("shop/a") == [isGranted ? "" : "ResolvedRefs=False:RefNotPermitted"])
+        #expect(world.routeErrors("shop/a") == [isGranted ? "" : "ResolvedRefs=False:RefNotPermitted"])
     }
 
     @Test(
@@ -141,7 +141,7 @@ struct GatewayRouteTests {
             return
         }
         #expect(shares.map(\.status) == [500, nil] && shares.map(\.weight) == [250_000, 1_000_000])
-        #expect(world.routeFlaws("shop/a") == ["ResolvedRefs=False:\(reason)"])
+        #expect(world.routeErrors("shop/a") == ["ResolvedRefs=False:\(reason)"])
     }
 
     @Test(
@@ -163,8 +163,8 @@ struct GatewayRouteTests {
         try world.route("shop/b", wrong)
         let outcome = try world.settle()
         #expect(outcome.gatewayTargets == ["500", "500", "web.80"] && outcome.faults.count == 3)
-        #expect(world.routeFlaws("shop/a") == ["PartiallyInvalid=True:UnsupportedValue"])
-        #expect(world.routeFlaws("shop/b") == ["Accepted=False:UnsupportedValue"])
+        #expect(world.routeErrors("shop/a") == ["PartiallyInvalid=True:UnsupportedValue"])
+        #expect(world.routeErrors("shop/b") == ["Accepted=False:UnsupportedValue"])
     }
 
     @Test("rule filters run before shared backend filters")
@@ -213,7 +213,7 @@ struct GatewayRouteTests {
             route.timeouts.response == .seconds(90) && route.timeouts.idle == .seconds(90)
                 && route.mirror?.percent == 67
         )
-        #expect(route.crossOrigin?.methods == ["GET", "HEAD", "POST"] && route.crossOrigin?.allowsCredentials == false)
+        #expect(route.cors?.methods == ["GET", "HEAD", "POST"] && route.cors?.allowsCredentials == false)
         #expect(world.join().faults.map { $0.contains(": warning: spec.rules[0]: ") } == [true, true, true])
     }
 

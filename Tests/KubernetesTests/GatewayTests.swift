@@ -24,11 +24,11 @@ struct GatewayTests {
         try world.route("shop/a")
         #expect(world.join().opened.isEmpty)
         _ = try world.write()
-        #expect(world.gatewayFlaws == ["Programmed=False:Pending", "Programmed=False:Pending"])
+        #expect(world.gatewayErrors == ["Programmed=False:Pending", "Programmed=False:Pending"])
         _ = try world.write()
-        #expect(world.gatewayFlaws == ["Programmed=False:AddressNotAssigned", ""])
+        #expect(world.gatewayErrors == ["Programmed=False:AddressNotAssigned", ""])
         let outcome = try world.settle()
-        #expect(world.gatewayFlaws == ["", ""] && outcome.faults == [] && outcome.routes.isEmpty)
+        #expect(world.gatewayErrors == ["", ""] && outcome.faults == [] && outcome.routes.isEmpty)
         #expect(
             world.objects.gateways["shop/gate"]?.status?.addresses == [.init(type: "IPAddress", value: "192.0.2.1")]
         )
@@ -48,7 +48,7 @@ struct GatewayTests {
         try world.settle()
         let services = Self.services(of: world)
         world.objects.services[services[1].metadata.key]?.spec.ports = services[0].spec.ports
-        world.objects.changes.concernGateways = true
+        world.objects.changes.affectsGateways = true
         world.objects.services[services[0].metadata.key]?.metadata.creationTimestamp = "2001"
         world.objects.services[services[1].metadata.key]?.metadata.creationTimestamp = "2000"
         #expect(world.join().opened.map { $0.name.drop { $0 != "@" } } == ["@other.shop"])
@@ -65,7 +65,7 @@ struct GatewayTests {
         for number in 1...20 { try world.gateway("shop/g\(number)", listeners) }
         try world.gateway()
         #expect(try world.settle().opened.count == 1_000)
-        #expect(world.gatewayFlaws == ["Programmed=False:NoResources", "Programmed=False:Pending"])
+        #expect(world.gatewayErrors == ["Programmed=False:NoResources", "Programmed=False:Pending"])
     }
 
     @Test("the Service survives a missing class, but not Gateway deletion or a controller change")
@@ -92,11 +92,11 @@ struct GatewayTests {
             (#""addresses": [{"type": "IPAddress"}], "infrastructure": {"annotations": {"private": "yes"}}"#, nil),
         ]
     )
-    func refusals(fields: String, reason: String?) throws {
+    func rejections(fields: String, reason: String?) throws {
         var world = try KubernetesFixture.withGateways()
         try world.gateway(more: ", \(fields)")
         #expect(try world.settle().opened.count == (reason == nil ? 1 : 0))
-        #expect(world.gatewayFlaws[0] == reason.map { "Accepted=False:\($0) Programmed=False:Invalid" } ?? "")
+        #expect(world.gatewayErrors[0] == reason.map { "Accepted=False:\($0) Programmed=False:Invalid" } ?? "")
     }
 
     @Test("an invalid listener does not affect the others")
@@ -120,7 +120,7 @@ struct GatewayTests {
         ]
         try world.gateway("shop/gate", all.map(\.0).joined(separator: ","))
         #expect(try world.settle().opened.map { $0.tls == nil } == [true])
-        #expect(world.gatewayFlaws == ["Accepted=True:ListenersNotValid"] + all.map(\.1))
+        #expect(world.gatewayErrors == ["Accepted=True:ListenersNotValid"] + all.map(\.1))
     }
 
     @Test("a Gateway that requires client certificates is not served without them")
@@ -133,7 +133,7 @@ struct GatewayTests {
             more: #", "tls": {"frontend": {"default": {}}}"#
         )
         #expect(try world.settle().opened.isEmpty)
-        #expect(world.gatewayFlaws[0] == "Accepted=False:ListenersNotValid Programmed=False:Invalid")
+        #expect(world.gatewayErrors[0] == "Accepted=False:ListenersNotValid Programmed=False:Invalid")
     }
 
     @Test("a Gateway listener serves only its certificates and trusts the ConfigMap's proxies")
@@ -184,13 +184,13 @@ struct GatewayTests {
         source.tokenFile = "/dev/null"
         let server = KubernetesClient(source, variable: { _ in nil }) { _ throws(APIFailure) in (status, []) }
         let store = ObjectStore()
-        store.change { [gateways = world.objects.gateways] in $0.gateways = gateways }
+        store.update { [gateways = world.objects.gateways] in $0.gateways = gateways }
         let watches = source.watches(into: store)
         for watch in watches { _ = try? await watch.list(from: server) }
-        let known = watches.map(\.name).filter { store.knows([$0]) }
+        let known = watches.map(\.name).filter { store.hasSynced([$0]) }
         #expect(known == ["namespaces", "gatewayclasses", "gateways", "httproutes", "grpcroutes", "referencegrants"])
         #expect(
-            store.objects.gateways.count == 1 && store.trouble == nil && store.refusals["gateways"]?.status == status
+            store.objects.gateways.count == 1 && store.problem == nil && store.rejections["gateways"]?.status == status
         )
     }
 }

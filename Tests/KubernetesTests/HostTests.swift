@@ -89,7 +89,7 @@ struct HostTests {
         }
         try world.ingress("shop/plain")
         world.objects.ingresses["managed/a"]?.metadata.annotations = ["cert-manager.io/cluster-issuer": "a"]
-        #expect(world.join().whole.listeners[1].tls?.automatic == ["lacks.test"])
+        #expect(world.join().whole.listeners[1].tls?.acmeNames == ["lacks.test"])
     }
 
     @Test("routes to a canary by header, cookie, then weight, after the primary's access rules")

@@ -78,11 +78,11 @@ struct ObjectTests {
             tell.yield((request.url, store.objects.classes.keys.sorted()))
             let number = count.add(1, ordering: .relaxed).oldValue
             guard number < answers.count else { throw APIFailure("is away") }
-            guard let piece = request.piece else { return (200, Array(answers[number].utf8)) }
+            guard let piece = request.onChunk else { return (200, Array(answers[number].utf8)) }
             for byte in answers[number].utf8 { piece([byte]) }
             return (200, [])
         }
-        let task = Task { await ObjectWatch<IngressClass>(store: store).follow(server) }
+        let task = Task { await ObjectWatch<IngressClass>(store: store).run(server) }
         defer { task.cancel() }
         var seen: [String] = []
         for await (url, known) in asked.prefix(6) {
@@ -130,6 +130,6 @@ struct ObjectTests {
         let errors = review.read(Array(text.replacing("\n", with: "\r\n").utf8), file: "a.yaml")
         #expect(errors.count == 1 && errors[0].hasPrefix("a.yaml:9: error: "))
         let findings = review.findings { _ in nil }
-        #expect(findings.map { "\($0.name) \($0.faults.count)" } == ["default/a 0", "default/b 1", "default/c 1"])
+        #expect(findings.map { "\($0.name) \($0.diagnostics.count)" } == ["default/a 0", "default/b 1", "default/c 1"])
     }
 }

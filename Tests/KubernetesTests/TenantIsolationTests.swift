@@ -27,7 +27,7 @@ import Testing
         for listener in configuration.listeners {
             let limits = ListenerSettings.SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
             let limiters = LimiterFactory(listener: listener.name, table: limits.buckets)
-            let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, former: nil)
+            let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, previous: nil)
             for path in ["/", "/api", "/API/v1", "/api/v1/a", "/a/../api", "/a%2f..%2fb", "//api"] {
                 let line = Sample.withRequest(line: "GET \(path) HTTP/1.1", host: "shop.test") { parser, bytes in
                     describe(RequestView(parser, bytes), routes, configuration)
@@ -42,11 +42,11 @@ import Testing
     private func describe(_ request: RequestView, _ routes: ListenerRoutes, _ configuration: Configuration) -> String {
         let found = routes.router.find(request, body: .unusable, budget: MatchBudget())
         guard found.isMatch else { return "\(found.target)" }
-        var route = routes.layout.routes[found.place.group][found.place.index]
+        var route = routes.layout.routes[found.location.group][found.location.index]
         var pool = ""
         if case .pool(let index) = route.target { (pool, route.target) = ("\(configuration.pools[index])", .pool(0)) }
-        let stripsHeaders = routes.hostScopedHeaders(for: request, at: found.place) != nil
-        return "\(route) \(pool) \(routes.needs.hiddenHeaders) \(stripsHeaders)"
+        let stripsHeaders = routes.hostScopedHeaders(for: request, at: found.location) != nil
+        return "\(route) \(pool) \(routes.requirements.hiddenHeaders) \(stripsHeaders)"
     }
 
     private func addObject(_ name: String, hosts: [String], to world: inout KubernetesFixture, _ maker: inout FuzzInputGenerator) throws {
@@ -66,11 +66,11 @@ import Testing
     }
 
     @Test("another tenant's objects never change how a host is served", arguments: [false, true])
-    func isolationTrials(exclusiveHosts: Bool) async throws {
+    func fuzzIsolation(exclusiveHosts: Bool) async throws {
         // Without exclusive_hosts, tenants share a host on purpose when both name it.
         let hosts =
             ["other.test", "*.other.test", "a.shop.test"] + (exclusiveHosts ? ["shop.test", "www.shop.test"] : [])
-        try await tryInputs(40) { maker in
+        try await checkProperty(40) { maker in
             var world = try KubernetesFixture.withGateways(", exclusive_hosts: \(exclusiveHosts)")
             try world.gateway()
             try world.route("shop/site", hosts: ["shop.test"])

@@ -54,7 +54,7 @@ extension KubernetesFixture {
     /// Applies the pending API writes and returns them.
     mutating func write(at time: String = "now") throws -> [String] {
         let reports = join().writes.compactMap { $0.report(in: objects, at: time) }
-        for report in reports { try carryOut(report) }
+        for report in reports { try perform(report) }
         return reports.map { "\($0.method) \($0.path.split(separator: "/").suffix(2).joined(separator: "/"))" }
     }
 
@@ -63,7 +63,7 @@ extension KubernetesFixture {
         _ = try write()
         for (key, service) in objects.services where service.metadata.labels != nil {
             objects.services[key]?.status = LoadBalancerStatus(loadBalancer: .init(ingress: [.init(ip: "192.0.2.1")]))
-            objects.changes.concernGateways = true
+            objects.changes.affectsGateways = true
         }
         _ = try write()
         #expect(try write() == [])
@@ -72,7 +72,7 @@ extension KubernetesFixture {
 
     private struct Patch<Status: Decodable>: Decodable { var status: Status }
 
-    private mutating func carryOut(_ report: IngressReporter.Report) throws {
+    private mutating func perform(_ report: IngressReporter.Report) throws {
         let (body, steps) = (try JSONEncoder().encode(report.body), report.path.split(separator: "/"))
         func patch<Kind: GatewayKind>(_ kind: Kind.Type) throws {
             guard steps.dropLast(2).last == Kind.resource.name[...] else { return }
@@ -93,20 +93,20 @@ extension KubernetesFixture {
     }
 
     /// The failed conditions of `shop/gate`, then those of each listener.
-    var gatewayFlaws: [String] {
+    var gatewayErrors: [String] {
         let status = objects.gateways["shop/gate"]?.status
-        return [status?.conditions.flaws ?? "no status"]
-            + (status?.listeners ?? []).map { Optional($0.conditions).flaws }
+        return [status?.conditions.failedConditions ?? "no status"]
+            + (status?.listeners ?? []).map { Optional($0.conditions).failedConditions }
     }
 
-    func routeFlaws(_ key: String) -> [String] {
-        (objects.httpRoutes[key]?.status ?? objects.grpcRoutes[key]?.status)?.parents.map(\.conditions.flaws) ?? []
+    func routeErrors(_ key: String) -> [String] {
+        (objects.httpRoutes[key]?.status ?? objects.grpcRoutes[key]?.status)?.parents.map(\.conditions.failedConditions) ?? []
     }
 }
 
 extension [StatusCondition]? {
     /// The conditions with an abnormal reason, as `TYPE=STATUS:REASON`.
-    var flaws: String {
+    var failedConditions: String {
         (self ?? []).filter { $0.reason != $0.type && $0.reason != "NoConflicts" }
             .map { "\($0.type)=\($0.status):\($0.reason)" }.joined(separator: " ")
     }

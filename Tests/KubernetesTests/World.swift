@@ -97,10 +97,10 @@ struct KubernetesFixture {
     mutating func join() -> Outcome {
         let changes = objects.takeChanges()
         let outcome = translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: file))
-        let (whole, faults) = merger.join(outcome.state.parts, to: file, checkRegex: { _ in nil })
+        let (whole, faults) = merger.merge(outcome.state.fragments, to: file, checkRegex: { _ in nil })
         return Outcome(
             whole: whole,
-            faults: (outcome.state.faults + faults).map(\.description),
+            faults: (outcome.state.diagnostics + faults).map(\.description),
             ports: Set(outcome.ports.map(\.port.name)),
             writes: outcome.writes
         )

@@ -53,12 +53,12 @@ import Testing
         #expect(journal?.next().map(String.init) == fields)
         journal = nil
         for number in 0..<3 { logger.info("line \(number)") }
-        await until { log.trouble != nil }
+        await until { log.errorMessage != nil }
         journal = Journal(path: path)
         for number in 0..<3 { #expect(journal?.next().first == "MESSAGE=line \(number)") }
     }
 
-    @Test func are_as_many_as_the_level_wants_for_all_loggers_at_once() async throws {
+    @Test func are_filtered_by_one_level_for_all_loggers() async throws {
         let directory = try PrivateDirectory()
         let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
         let logger = Logger(label: "apus") { log.handler(label: $0) }
@@ -72,7 +72,7 @@ import Testing
             }
         }
         log.print("as it is\n")
-        await log.written()
+        await log.flush()
         let text = try #require(directory.text(of: "file"))
         let lines = text.split(separator: "\n").map { $0.split(separator: "] ").last }
         #expect(lines == ["error info", "error info", "debug debug", "error debug", "error debug", #"as it is\n"#])

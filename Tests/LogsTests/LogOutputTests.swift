@@ -23,12 +23,12 @@ import Testing
                 output.write("line \(round).\(number)\n")
             }
             await output.close()
-            #expect(counts.now == .init())
+            #expect(counts.current == .init())
         }
         #expect(self.directory.text(of: "file") == expected)
     }
 
-    @Test func get_what_waits_when_nobody_holds_them_any_more() throws {
+    @Test func flush_queued_lines_when_released() throws {
         let reader = try self.pipe()
         do {
             let output = LogOutput.plain(.file(self.directory.file("file")))
@@ -37,11 +37,11 @@ import Testing
         #expect(reader.text(until: "words\n") == "last words\n")
     }
 
-    @Test func are_files_for_the_group_too_whatever_the_mask() async {
+    @Test func create_group_readable_files_with_any_umask() async {
         // The umask of the systemd units.
         let before = umask(0o077)
         let output = LogOutput.plain(.file(self.directory.file("file")))
-        #expect(await output.opening() == nil)
+        #expect(await output.waitUntilOpen() == nil)
         umask(before)
         var status = stat()
         #expect(stat(self.directory.file("file"), &status) == 0 && status.st_mode & 0o777 == 0o640)
@@ -49,26 +49,26 @@ import Testing
 
     @Test func say_why_they_cannot_be_opened() async {
         let output = LogOutput.plain(.file(self.directory.file("missing/file")))
-        let trouble = await output.opening()
+        let trouble = await output.waitUntilOpen()
         #expect(trouble == "cannot open \(self.directory.file("missing/file")): No such file or directory")
     }
 
     @Test func are_opened_as_soon_as_that_is_possible() async {
-        let folder = self.directory.file("later")
+        let directory = self.directory.file("later")
         defer {
-            unlink("\(folder)/file")
-            rmdir(folder)
+            unlink("\(directory)/file")
+            rmdir(directory)
         }
-        let output = LogOutput.plain(.file("\(folder)/file"))
+        let output = LogOutput.plain(.file("\(directory)/file"))
         output.write("line\n")
-        #expect(await output.opening() != nil)
-        #expect(mkdir(folder, 0o700) == 0)
+        #expect(await output.waitUntilOpen() != nil)
+        #expect(mkdir(directory, 0o700) == 0)
         await until { output.unwrittenBytes == 0 }
-        #expect(output.trouble == nil)
+        #expect(output.errorMessage == nil)
         #expect(self.directory.text(of: "later/file") == "line\n")
     }
 
-    @Test func keep_the_newest_lines_and_tell_of_the_gap() async throws {
+    @Test func keep_the_newest_lines_and_report_the_gap() async throws {
         let reader = try self.pipe()
         let counts = LogLossCounters()
         let place = LogOutput.Destination.file(self.directory.file("file"))
@@ -80,7 +80,7 @@ import Testing
         await until { output.unwrittenBytes == 2_000 }
         let filling = String(repeating: "y", count: 94) + "\n"
         for number in 1_000..<3_000 { output.write("\(number) \(filling)") }
-        let lost = Int(counts.now.pieces)
+        let lost = Int(counts.current.chunks)
         #expect(lost == 1_020 && output.unwrittenBytes == 100_000)
         let lines = reader.text(until: "2999 \(filling)").split(separator: "\n")
         let gap = try #require(lines.firstIndex(of: "\(lost) lost"))
@@ -88,7 +88,7 @@ import Testing
         #expect(lines[(gap + 1)...].compactMap { Int($0.prefix(4)) } == Array((1_000 + lost)..<3_000))
     }
 
-    @Test func have_limits_by_what_reads_them() throws {
+    @Test func limit_line_length_by_destination() throws {
         #expect(LogOutput.Destination.file(self.directory.file("file")).lineMax(nil) == 32_767)
         #expect(LogOutput.Destination.file(self.directory.file("file")).lineMax(10_000) == 10_000)
     }
@@ -101,24 +101,24 @@ import Testing
         // More than the pipe has room for, so that both wait for the reader again and again.
         async let text = reader.text(until: "last\n")
         for _ in 0..<300 { for (output, line) in zip(outputs, lines) { output.write(line) } }
-        for output in outputs { #expect(await output.written()) }
+        for output in outputs { #expect(await output.flush()) }
         outputs[0].write("last\n")
         let whole = await text.split(separator: "\n").dropLast()
         #expect(whole.count == 600 && whole.allSatisfy { $0 == lines[0].dropLast() || $0 == lines[1].dropLast() })
     }
 
-    @Test func are_not_held_up_by_a_reader_that_stands_still() async throws {
+    @Test func are_not_blocked_by_another_outputs_stalled_reader() async throws {
         let reader = try self.pipe()
         let stuck = LogOutput.plain(.file(self.directory.file("file")))
         stuck.write(String(repeating: "x\n", count: 200_000))
         let other = LogOutput.plain(.file(self.directory.file("other")))
         other.write("line\n")
-        #expect(await other.written())
+        #expect(await other.flush())
         #expect(stuck.unwrittenBytes > 0)
         withExtendedLifetime(reader) {}
     }
 
-    @Test func get_the_last_lines_when_their_reader_takes_them() async throws {
+    @Test func flush_to_a_slow_reader_on_close() async throws {
         let reader = try self.pipe()
         let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
@@ -126,17 +126,17 @@ import Testing
         async let closed: Void = output.close()
         #expect(reader.text(until: "last\n").utf8.count == 400_005)
         await closed
-        #expect(counts.now == .init())
+        #expect(counts.current == .init())
     }
 
-    @Test func hold_no_end_up_for_a_reader_that_takes_nothing() async throws {
+    @Test func do_not_block_shutdown_on_a_stalled_reader() async throws {
         let reader = try self.pipe()
         let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
         output.write(String(repeating: "x\n", count: 200_000))
         output.write("last\n")
         await output.close()
-        #expect(counts.now.pieces == 2)
+        #expect(counts.current.chunks == 2)
         withExtendedLifetime(reader) {}
     }
 
@@ -147,18 +147,18 @@ import Testing
         #expect(reader?.text(until: "\n") == "first\n")
         reader = nil
         output.write("second\n")
-        await until { output.trouble != nil }
+        await until { output.errorMessage != nil }
         let next = Reader(path: self.directory.file("file"))
         #expect(next.text(until: "\n") == "second\n")
-        #expect(await output.written())
-        #expect(output.trouble == nil)
+        #expect(await output.flush())
+        #expect(output.errorMessage == nil)
     }
 
-    @Test func let_go_of_a_file_that_was_renamed() async throws {
+    @Test func reopen_a_rotated_file() async throws {
         let path = self.directory.file("file")
         let output = LogOutput.plain(.file(path))
         output.write("old\n")
-        #expect(await output.written())
+        #expect(await output.flush())
         try #require(rename(path, "\(path).1") == 0)
         output.reopen()
         output.write("new\n")
@@ -167,23 +167,23 @@ import Testing
         #expect(self.directory.text(of: "file") == "new\n")
     }
 
-    @Test func count_what_a_full_disk_does_not_take() async {
+    @Test func count_lines_lost_to_a_full_disk() async {
         let counts = LogLossCounters()
         let output = LogOutput.plain(.file("/dev/full"), counts: counts)
         for _ in 0..<3 { output.write("line\n") }
-        await until { output.trouble != nil }
-        #expect(output.trouble == "cannot write: No space left on device")
+        await until { output.errorMessage != nil }
+        #expect(output.errorMessage == "cannot write: No space left on device")
         await output.close()
-        #expect(counts.now.pieces == 3 && counts.now.bytes == 15 && counts.now.failures > 0)
+        #expect(counts.current.chunks == 3 && counts.current.bytes == 15 && counts.current.failures > 0)
     }
 
-    @Test func take_nothing_after_their_end() async {
+    @Test func drop_lines_after_close() async {
         let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
-        #expect(await output.opening() == nil)
+        #expect(await output.waitUntilOpen() == nil)
         await output.close()
         output.write("late\n")
-        #expect(counts.now == .init(pieces: 1, bytes: 5))
+        #expect(counts.current == .init(chunks: 1, bytes: 5))
         #expect(self.directory.text(of: "file") == "")
     }
 }

@@ -9,11 +9,11 @@ import Testing
     private final class ScriptedSink: LogSink {
         var script: [LogWriteResult]
         var text = ""
-        let howToGoOn: LineContinuation
+        let continuationMode: LineContinuation
 
-        init(_ script: [LogWriteResult], howToGoOn: LineContinuation) {
+        init(_ script: [LogWriteResult], continuationMode: LineContinuation) {
             self.script = script
-            self.howToGoOn = howToGoOn
+            self.continuationMode = continuationMode
         }
 
         func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
@@ -24,37 +24,37 @@ import Testing
 
         func open() {}
         func reopen() { self.text += "(new file)" }
-        func continuation() -> LineContinuation { self.howToGoOn }
+        func continuation() -> LineContinuation { self.continuationMode }
         func close() {}
     }
 
     private static let oneLine = Array("one\ntwo\nthree\n".utf8)
 
     @Test(arguments: [
-        (LineContinuation.rest, "one\ntwo\nthree\n"), (.again, "one\ntwtwo\nthree\n"),
-        (.againBelow, "one\ntw\ntwo\nthree\n"),
+        (LineContinuation.rest, "one\ntwo\nthree\n"), (.rewrite, "one\ntwtwo\nthree\n"),
+        (.rewriteOnNewLine, "one\ntw\ntwo\nthree\n"),
     ])
-    func goes_on_where_nothing_is_lost(howToGoOn: LineContinuation, expected: String) {
-        let queue = LogQueue(bytesMax: 100, tellsGaps: false, counts: LogLossCounters())
-        let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], howToGoOn: howToGoOn)
+    func resumes_without_losing_a_line(continuationMode: LineContinuation, expected: String) {
+        let queue = LogQueue(bytesMax: 100, reportsGaps: false, counts: LogLossCounters())
+        let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], continuationMode: continuationMode)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
-        guard case .pauses(let end) = writer.advance(now: 0) else {
+        guard case .backingOff(let end) = writer.advance(now: 0) else {
             Issue.record("it goes on at once")
             return
         }
-        #expect(queue.trouble == "cannot write: No space left on device" && queue.unwrittenBytes == 8)
-        guard case .pauses = writer.advance(now: end - 1), case .rests = writer.advance(now: end) else {
+        #expect(queue.errorMessage == "cannot write: No space left on device" && queue.unwrittenBytes == 8)
+        guard case .backingOff = writer.advance(now: end - 1), case .idle = writer.advance(now: end) else {
             Issue.record("it goes on at another time")
             return
         }
         #expect(sink.text == expected)
-        #expect(queue.trouble == nil && queue.unwrittenBytes == 0)
+        #expect(queue.errorMessage == nil && queue.unwrittenBytes == 0)
     }
 
     @Test func begins_a_new_file_with_a_whole_line() {
-        let queue = LogQueue(bytesMax: 100, tellsGaps: false, counts: LogLossCounters())
-        let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], howToGoOn: .againBelow)
+        let queue = LogQueue(bytesMax: 100, reportsGaps: false, counts: LogLossCounters())
+        let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], continuationMode: .rewriteOnNewLine)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
         _ = writer.advance(now: 0)
@@ -63,14 +63,14 @@ import Testing
         #expect(sink.text == "one\ntw(new file)two\nthree\n")
     }
 
-    @Test func keeps_little_while_nothing_can_be_written() {
+    @Test func shrinks_its_queue_while_writes_fail() {
         let counts = LogLossCounters()
-        let queue = LogQueue(bytesMax: 64 << 20, tellsGaps: false, counts: counts)
-        let writer = LogWriter(queue: queue, sink: ScriptedSink([.failed(ENOSPC)], howToGoOn: .rest)) { _ in [] }
+        let queue = LogQueue(bytesMax: 64 << 20, reportsGaps: false, counts: counts)
+        let writer = LogWriter(queue: queue, sink: ScriptedSink([.failed(ENOSPC)], continuationMode: .rest)) { _ in [] }
         let piece = [UInt8](repeating: UInt8(ascii: "x"), count: 1 << 18)
         for _ in 0..<20 { queue.append(piece) }
-        #expect(counts.now.pieces == 0)
+        #expect(counts.current.chunks == 0)
         _ = writer.advance(now: 0)
-        #expect(counts.now.pieces == 16 && queue.unwrittenBytes == LogQueue.troubledBytesMax)
+        #expect(counts.current.chunks == 16 && queue.unwrittenBytes == LogQueue.failingBytesMax)
     }
 }

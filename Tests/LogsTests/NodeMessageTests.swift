@@ -94,7 +94,7 @@ import Testing
         var message = Self.message
         message.metadata = ["client": "192.0.2.7", "listener": "web"]
         let recent = RecentLogMessages()
-        recent.keep(message)
+        recent.record(message)
         #expect(recent.all.map(\.text) == ["backend is down listener=web"])
     }
 }

@@ -37,7 +37,7 @@ import Testing
             self.socket = Glibc.socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue), 0)
             self.port = 0
             let socket = self.socket
-            #expect(SocketAddressBytes(unixPath: path)?.use { bind(socket, $0, $1) } == 0)
+            #expect(SocketAddressBytes(unixPath: path)?.withSockAddr { bind(socket, $0, $1) } == 0)
         }
 
         deinit { close(self.socket) }
@@ -68,7 +68,7 @@ import Testing
         #expect(try form.wholeMatch(in: server.next())?.output.1 == "<0>second")
     }
 
-    @Test func a_local_socket_gets_the_older_form() throws {
+    @Test func a_local_socket_gets_rfc_3164() throws {
         let directory = try PrivateDirectory()
         let server = Server(path: directory.file("other"))
         self.output(.unix(directory.file("other"))).write("line\n")
@@ -96,7 +96,7 @@ import Testing
         }
     }
 
-    @Test func over_a_connection_each_has_its_length_and_a_restart_loses_none() async throws {
+    @Test func tcp_messages_are_length_prefixed_and_survive_a_restart() async throws {
         var server: Server? = Server(SOCK_STREAM)
         let port = try #require(server?.port)
         let output = self.output(.tcp("127.0.0.1", port: port))
@@ -108,7 +108,7 @@ import Testing
         server = nil
         close(first)
         output.write("two\n")
-        await until { output.trouble != nil }
+        await until { output.errorMessage != nil }
         let next = Server(SOCK_STREAM, port: port)
         let second = accept(next.socket, nil, nil)
         #expect(Server.next(of: second).hasSuffix(" - - two"))
@@ -150,12 +150,12 @@ import Testing
         let directory = try PrivateDirectory()
         let server = Server(SOCK_DGRAM)
         let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
-        log.use(SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"))
+        log.setSyslogServer(SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"))
         let logger = Logger(label: "apus") { log.handler(label: $0) }
         logger.warning("backend is down", metadata: ["pool": "web"])
         let message = server.next()
         #expect(message.hasPrefix("<28>1 ") && message.hasSuffix(" - - backend is down pool=web"))
-        log.use(SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"), messageMax: 1_024)
+        log.setSyslogServer(SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"), messageMax: 1_024)
         logger.warning("backend is down", metadata: ["reason": "\(String(repeating: "x", count: 2_000))", "zone": "a"])
         let long = server.next()
         #expect(long.utf8.count == 1_024 && long.hasSuffix("xx… zone=a") && long.contains(" backend is down reason=xx"))

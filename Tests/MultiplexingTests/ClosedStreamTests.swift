@@ -68,9 +68,9 @@ struct ClosedStreamTests {
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.send(wrong.frames.flatMap(\.bytes))
         // Abandon malformed requests, as the proxy does.
-        for stream in client.streams where stream.news.contains(.fault) { stream.stream?.leave() }
+        for stream in client.streams where stream.events.contains(.malformed) { stream.stream?.abandon() }
         client.read()
-        let code = client.goodbye ?? client.answer(1).reset
+        let code = client.goAwayCode ?? client.response(1).reset
         #expect(code.map(wrong.codes.contains) == true, "\(code ?? -1)")
     }
 
@@ -85,7 +85,7 @@ struct ClosedStreamTests {
             Frame(type: Frame.Kind.priority, stream: 1, payload: [0, 0, 0, 0, 1])
         )
         client.begin(3)
-        #expect(client.answer(3).status == "204" && client.goodbye == nil)
+        #expect(client.response(3).status == "204" && client.goAwayCode == nil)
     }
 
     @Test("a second request on a closed stream is an error")
@@ -93,9 +93,9 @@ struct ClosedStreamTests {
         let client = FramePeer()
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.begin(1)
-        #expect(client.answer(1).isComplete && client.goodbye == nil)
+        #expect(client.response(1).isComplete && client.goAwayCode == nil)
         client.send(Self.whole)
-        #expect(client.goodbye == 5)
+        #expect(client.goAwayCode == 5)
     }
 
     @Test("DATA after a reset is discarded and the connection stays open")
@@ -106,7 +106,7 @@ struct ClosedStreamTests {
         client.send(Self.reset, Self.data(1))
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.begin(3)
-        #expect(client.streams[0].text == head && client.answer(3).status == "204" && client.goodbye == nil)
+        #expect(client.streams[0].text == head && client.response(3).status == "204" && client.goAwayCode == nil)
     }
 
     @Test("the library retains nothing for closed streams")
@@ -115,7 +115,7 @@ struct ClosedStreamTests {
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         let ids = Array(stride(from: 1, to: 20, by: 2))
         for id in ids { client.begin(id) }
-        #expect(ids.allSatisfy { client.answer($0).isComplete })
+        #expect(ids.allSatisfy { client.response($0).isComplete })
         #expect(ids.allSatisfy { nghttp2_session_find_stream(client.session.handle, Int32($0)) == nil })
     }
 
@@ -133,12 +133,12 @@ struct ClosedStreamTests {
         client.begin(1, isLast: false)
         client.send(Frame(type: Frame.Kind.reset, stream: 1, payload: Frame.number(0xFF, 4)))
         client.begin(3)
-        #expect(client.answer(3).status == "204" && client.goodbye == nil)
+        #expect(client.response(3).status == "204" && client.goAwayCode == nil)
         // Open requests are still served after the client's GOAWAY.
         client.begin(5, isLast: false)
         client.send(Frame(type: Frame.Kind.goAway, payload: Frame.number(0, 4) + Frame.number(0xFF, 4)))
         client.sendData("", on: 5, isLast: true)
-        #expect(client.answer(5).status == "204")
+        #expect(client.response(5).status == "204")
     }
 
     @Test("the last value of a setting wins and applies to open streams")
@@ -147,9 +147,9 @@ struct ClosedStreamTests {
         client.begin(1)
         client.streams[0].write("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nabcde")
         client.read()
-        #expect(client.answer(1).text == "a")
+        #expect(client.response(1).text == "a")
         client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(3, 4)))
-        #expect(client.answer(1).text == "abc" && !client.answer(1).isComplete)
+        #expect(client.response(1).text == "abc" && !client.response(1).isComplete)
     }
 
     @Test("a priority that depends on itself harms no other stream")
@@ -157,7 +157,7 @@ struct ClosedStreamTests {
         let client = FramePeer()
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.send(Frame(type: Frame.Kind.priority, stream: 3, payload: [0, 0, 0, 3, 1]))
-        #expect(client.goodbye == nil || client.goodbye == 1)
+        #expect(client.goAwayCode == nil || client.goAwayCode == 1)
     }
 
     @Test("the reason for closing a connection is recorded")
@@ -165,10 +165,10 @@ struct ClosedStreamTests {
         let client = FramePeer()
         let ping = Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)).bytes
         client.send([[UInt8]](repeating: ping, count: 1_500).flatMap { $0 })
-        #expect(client.session.abuse == .frames(6))
-        #expect(client.session.abuse?.text == "too many PING frames")
+        #expect(client.session.abuse == .frameFlood(6))
+        #expect(client.session.abuse?.message == "too many PING frames")
         let other = FramePeer()
         other.begin(2)
-        #expect(other.goodbye == 1 && other.session.abuse == nil)
+        #expect(other.goAwayCode == 1 && other.session.abuse == nil)
     }
 }

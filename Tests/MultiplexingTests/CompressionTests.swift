@@ -7,7 +7,7 @@ import Testing
 /// Peer-visible HPACK behavior (RFC 7541, by section).
 @Suite("Header compression")
 struct CompressionTests {
-    private static let answer = "HTTP/1.1 204 No Content\r\nX-Key: 1\r\nX-Other: 2\r\nSet-Cookie: a=b\r\n\r\n"
+    private static let response = "HTTP/1.1 204 No Content\r\nX-Key: 1\r\nX-Other: 2\r\nSet-Cookie: a=b\r\n\r\n"
 
     /// Encodes a never-indexed header.
     private static func secret(_ name: String, _ value: String) -> [UInt8] {
@@ -19,10 +19,10 @@ struct CompressionTests {
         for size in [0, 100] {
             let client = FramePeer(settings: [(1, size)])
             client.decoder.limitTable(to: size)
-            client.serve = { stream in stream.write(Self.answer) }
+            client.serve = { stream in stream.write(Self.response) }
             for stream in [1, 3, 5] {
                 client.begin(stream)
-                #expect(client.answer(stream).sections.first?.first(name: "x-other") == "2")
+                #expect(client.response(stream).sections.first?.first(name: "x-other") == "2")
             }
             #expect(!client.isGarbled)
             // Also mid-connection, and twice before the next section.
@@ -31,7 +31,7 @@ struct CompressionTests {
                 client.decoder.limitTable(to: next)
             }
             client.begin(7)
-            #expect(client.answer(7).sections.first?.first(name: "x-other") == "2" && !client.isGarbled)
+            #expect(client.response(7).sections.first?.first(name: "x-other") == "2" && !client.isGarbled)
         }
     }
 
@@ -39,13 +39,13 @@ struct CompressionTests {
     func secrets() {
         let client = FramePeer()
         client.send(FramePeer.section(1, TestHeaderList(FramePeer.request).block + Self.secret("x-key", "1")))
-        #expect(client.streams[0].stream?.secretNames == [Array("x-key".utf8)])
-        client.streams[0].write(Self.answer)
+        #expect(client.streams[0].stream?.sensitiveHeaderNames == [Array("x-key".utf8)])
+        client.streams[0].write(Self.response)
         client.read()
-        #expect(client.decoder.secretNames == ["x-key", "set-cookie"])
-        let backend = FramePeer(asking: HeadLimits(headerSize: 65_536, headerFields: 200))
+        #expect(client.decoder.neverIndexedNames == ["x-key", "set-cookie"])
+        let backend = FramePeer(responseLimits: HeadLimits(headerSize: 65_536, headerCount: 200))
         backend.send(Frame(type: Frame.Kind.settings))
-        _ = backend.ask("GET / HTTP/1.1\r\nHost: a\r\nAuthorization: b\r\nCookie: c\r\nX-Key: d\r\n\r\n")
-        #expect(backend.decoder.secretNames == ["authorization", "cookie"])
+        _ = backend.sendRequest("GET / HTTP/1.1\r\nHost: a\r\nAuthorization: b\r\nCookie: c\r\nX-Key: d\r\n\r\n")
+        #expect(backend.decoder.neverIndexedNames == ["authorization", "cookie"])
     }
 }

@@ -78,7 +78,7 @@ struct ConnectionTests {
     func connectionError(_ wrong: InvalidFrames) {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
-        #expect(client.goodbye == wrong.code)
+        #expect(client.goAwayCode == wrong.code)
         #expect(client.session.isOver)
     }
 
@@ -90,7 +90,7 @@ struct ConnectionTests {
     func streamError(_ wrong: InvalidFrames) {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
-        #expect(client.answer(1).reset == wrong.code && client.goodbye == nil)
+        #expect(client.response(1).reset == wrong.code && client.goAwayCode == nil)
     }
 
     @Test("SETTINGS and PING are acknowledged; unknown frames, settings and flags are ignored")
@@ -104,12 +104,12 @@ struct ConnectionTests {
         #expect(client.frames.filter { $0.type == 4 && $0.isLast }.count == 2)
         #expect(client.frames.last == Self.frame(6, 0, [1, 2, 3, 4, 5, 6, 7, 8], flags: 1))
         client.send(Self.frame(1, 1, [2] + Self.block + [0, 0], flags: 0x0D))
-        #expect(client.streams.count == 1 && client.goodbye == nil)
+        #expect(client.streams.count == 1 && client.goAwayCode == nil)
     }
 
     @Test("the first frame is SETTINGS with the configured limits")
     func settings() {
-        let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerFields: 10), streams: 3)
+        let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerCount: 10), streams: 3)
         let payload = client.frames.first?.payload ?? []
         let told = stride(from: 0, to: payload.count, by: 6).map {
             (Int(payload[$0 + 1]), client.frames[0].number(at: $0 + 2))
@@ -121,10 +121,10 @@ struct ConnectionTests {
     func concurrentStreams() {
         let client = FramePeer(streams: 2)
         for stream in [1, 3, 5] { client.begin(stream) }
-        #expect(client.answer(5).reset == 7 && client.streams.count == 2 && client.goodbye == nil)
+        #expect(client.response(5).reset == 7 && client.streams.count == 2 && client.goAwayCode == nil)
         client.send(Frame(type: Frame.Kind.settings, flags: 1))
         client.begin(7)
-        #expect(client.goodbye == 1)
+        #expect(client.goAwayCode == 1)
     }
 
     @Test("frames may come byte by byte, and sections in many parts")
@@ -136,42 +136,42 @@ struct ConnectionTests {
             client.send(Self.frame(9, 1, Array(Self.block[start..<min(start + 20, Self.block.count)])))
         }
         client.send(Self.frame(9, 1, flags: 4))
-        #expect(client.goodbye == nil)
+        #expect(client.goAwayCode == nil)
         #expect(client.streams.first?.string == "GET / HTTP/1.1\r\nHost: a.example\r\n\r\n")
     }
 
     @Test("an advance GOAWAY still accepts streams, and the final one refuses them")
-    func goodbye() {
+    func goAway() {
         let client = FramePeer()
         client.begin(1)
-        client.session.sayGoodbye(lastStream: .max)
+        client.session.sendGoAway(lastStream: .max)
         client.read()
         client.begin(3)
-        #expect(client.goodbye == 0 && client.streams.count == 2)
-        client.session.refusesStreams = true
-        client.session.sayGoodbye(lastStream: client.session.lastStream)
+        #expect(client.goAwayCode == 0 && client.streams.count == 2)
+        client.session.rejectsNewStreams = true
+        client.session.sendGoAway(lastStream: client.session.lastStream)
         client.begin(5)
-        #expect(client.frames.last?.number() == 3 && client.answer(5).reset == 7 && client.streams.count == 2)
+        #expect(client.frames.last?.number() == 3 && client.response(5).reset == 7 && client.streams.count == 2)
         client.streams[1].write("HTTP/1.1 204 No Content\r\n\r\n")
         client.read()
-        #expect(client.answer(3).isComplete)
+        #expect(client.response(3).isComplete)
         client.session.end(.noError)
         client.read()
         #expect(client.session.isOver)
     }
 
     @Test("a backend's GOAWAY or disconnect closes its unprocessed streams")
-    func backendsGoodbye() {
-        let backend = FramePeer(asking: HeadLimits(headerSize: 65_536, headerFields: 200))
+    func backendGoAway() {
+        let backend = FramePeer(responseLimits: HeadLimits(headerSize: 65_536, headerCount: 200))
         backend.send(Frame(type: Frame.Kind.settings))
-        let streams = (0..<3).map { _ in backend.ask("GET / HTTP/1.1\r\nHost: a\r\n\r\n") }
+        let streams = (0..<3).map { _ in backend.sendRequest("GET / HTTP/1.1\r\nHost: a\r\n\r\n") }
         backend.send(Self.frame(7, 0, Frame.number(3, 4) + Frame.number(0, 4)))
-        #expect(streams.map(\.stream?.closeCode) == [nil, nil, .refusedStream] && backend.session.isLeaving)
-        let late = backend.ask("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+        #expect(streams.map(\.stream?.closeCode) == [nil, nil, .refusedStream] && backend.session.hasReceivedGoAway)
+        let late = backend.sendRequest("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
         #expect(late.stream?.closeCode == .refusedStream)
         backend.begin(1, [(":status", "204")])
-        #expect(streams[0].news.contains(.complete))
+        #expect(streams[0].events.contains(.complete))
         backend.session.connectionEnded()
-        #expect(streams[1].news.contains(.closed) && backend.session.streams.isEmpty)
+        #expect(streams[1].events.contains(.closed) && backend.session.streams.isEmpty)
     }
 }

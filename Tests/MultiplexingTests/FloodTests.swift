@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Frame floods")
 struct FloodTests {
-    private static let calm = 11
+    private static let enhanceYourCalm = 11
 
     private static let floods: [(String, Frame)] = [
         ("ping", Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8))),
@@ -25,9 +25,9 @@ struct FloodTests {
             client.now += 1_000_000_000
             client.send([[UInt8]](repeating: frame.bytes, count: 900).flatMap { $0 })
         }
-        #expect(client.goodbye == nil, "\(Self.floods[kind].0)")
+        #expect(client.goAwayCode == nil, "\(Self.floods[kind].0)")
         client.send([[UInt8]](repeating: frame.bytes, count: 1_500).flatMap { $0 })
-        #expect(client.goodbye == Self.calm && client.session.endCode == .enhanceYourCalm)
+        #expect(client.goAwayCode == Self.enhanceYourCalm && client.session.endCode == .enhanceYourCalm)
     }
 
     @Test("responses earn credit for overhead frames")
@@ -42,7 +42,7 @@ struct FloodTests {
             client.read()
             client.send(ping, grant)
         }
-        #expect(client.goodbye == nil && client.answer(1).body.count == 6_000_000)
+        #expect(client.goAwayCode == nil && client.response(1).body.count == 6_000_000)
     }
 
     @Test("one-byte windows are limited too")
@@ -54,18 +54,18 @@ struct FloodTests {
         )
         client.read()
         let grant = Frame(type: Frame.Kind.windowUpdate, stream: 1, payload: Frame.number(1, 4))
-        for _ in 0..<2_000 where client.goodbye == nil { client.send(grant) }
-        #expect(client.goodbye == Self.calm)
+        for _ in 0..<2_000 where client.goAwayCode == nil { client.send(grant) }
+        #expect(client.goAwayCode == Self.enhanceYourCalm)
     }
 
     @Test("a CONTINUATION flood closes the connection")
     func continuation() {
         let client = FramePeer()
         client.send(Frame(type: Frame.Kind.headers, flags: 1, stream: 1, payload: [0x82]))
-        for _ in 0..<300 where client.goodbye == nil {
+        for _ in 0..<300 where client.goAwayCode == nil {
             client.send(Frame(type: Frame.Kind.continuation, stream: 1, payload: [0x10, 1, 0x78, 1, 0x79]))
         }
-        #expect(client.goodbye == Self.calm)
+        #expect(client.goAwayCode == Self.enhanceYourCalm)
     }
 
     @Test("moderate resets are allowed; a reset flood is throttled and then disconnected")
@@ -78,12 +78,12 @@ struct FloodTests {
             patient.begin(1 + 2 * index)
             patient.send(reset(1 + 2 * index))
         }
-        #expect(patient.goodbye == nil && patient.streams.count == 5_000)
+        #expect(patient.goAwayCode == nil && patient.streams.count == 5_000)
         let hasty = FramePeer()
-        for index in 0..<5_000 where hasty.goodbye == nil {
+        for index in 0..<5_000 where hasty.goAwayCode == nil {
             hasty.begin(1 + 2 * index)
             hasty.send(reset(1 + 2 * index))
         }
-        #expect(hasty.goodbye == Self.calm && hasty.streams.count < 300)
+        #expect(hasty.goAwayCode == Self.enhanceYourCalm && hasty.streams.count < 300)
     }
 }

@@ -8,24 +8,24 @@ final class TestStream: MessageStreamDelegate {
     /// The stream; nil until it is known.
     var stream: MessageStream?
     private(set) var text: [UInt8] = []
-    private(set) var news: StreamEvents = []
+    private(set) var events: StreamEvents = []
     private var waiting: [UInt8] = []
     /// Called with the stream's events.
     var changed: ((StreamEvents) -> Void)?
 
-    var waitingBytes: Int { self.waiting.count }
+    var pendingOutboundBytes: Int { self.waiting.count }
     var string: String { String(decoding: self.text, as: UTF8.self) }
 
-    func keep(_ text: UnsafeRawBufferPointer) { self.text += text }
+    func bufferInbound(_ text: UnsafeRawBufferPointer) { self.text += text }
 
-    func takeWaiting(into target: UnsafeMutableRawBufferPointer) {
+    func drainOutbound(into target: UnsafeMutableRawBufferPointer) {
         target.copyBytes(from: self.waiting.prefix(target.count))
         self.waiting.removeFirst(target.count)
     }
 
-    func streamChanged(_ news: StreamEvents) {
-        self.news.formUnion(news)
-        self.changed?(news)
+    func streamChanged(_ events: StreamEvents) {
+        self.events.formUnion(events)
+        self.changed?(events)
     }
 
     /// Writes a part of a message in HTTP/1.1; returns false when the session does not accept it.
@@ -38,14 +38,14 @@ final class TestStream: MessageStreamDelegate {
         var rest = bytes[...]
         while true {
             switch rest.withUnsafeBytes({ stream.write($0) }) {
-            case .used(let count): rest = rest.dropFirst(count)
+            case .consumed(let count): rest = rest.dropFirst(count)
             case .payload(let count):
                 self.waiting += rest.prefix(count)
                 rest = rest.dropFirst(count)
             case .nothing:
                 stream.flush()
                 return true
-            case .broken: return false
+            case .malformed: return false
             }
         }
     }
@@ -75,7 +75,7 @@ final class FramePeer: StreamSessionDelegate {
     private(set) var streams: [TestStream] = []
     /// The connection-level frames that the session sent.
     private(set) var frames: [Frame] = []
-    private(set) var answers: [Int: ReceivedMessage] = [:]
+    private(set) var responses: [Int: ReceivedMessage] = [:]
     /// Called when a request is complete.
     var serve: ((TestStream) -> Void)?
     /// Nanoseconds of the test's clock.
@@ -93,16 +93,16 @@ final class FramePeer: StreamSessionDelegate {
     ///
     /// Both sides have sent their initial frames.
     init(
-        limits: HeadLimits = HeadLimits(headerSize: 32_768, headerFields: 100),
+        limits: HeadLimits = HeadLimits(headerSize: 32_768, headerCount: 100),
         streams: Int = 100,
         takesTunnels: Bool = true,
         settings: [(Int, Int)] = [],
         sendsPreface: Bool = true
     ) {
-        let configuration = HTTP2Configuration(serving: limits, streams: streams, takesTunnels: takesTunnels)
+        let configuration = HTTP2Configuration(requestLimits: limits, streams: streams, supportsExtendedConnect: takesTunnels)
         let workspace = HeaderBufferPool(randomWord: { 0x0123_4567_89AB_CDEF })
-        self.session = HTTP2Session(configuration, isSecure: true, workspace: workspace)
-        self.session.user = self
+        self.session = HTTP2Session(configuration, isSecure: true, bufferPool: workspace)
+        self.session.delegate = self
         let payload = settings.flatMap { Frame.number($0.0, 2) + Frame.number($0.1, 4) }
         if sendsPreface { self.send(Self.preface + Frame(type: Frame.Kind.settings, payload: payload).bytes) }
     }
@@ -110,24 +110,24 @@ final class FramePeer: StreamSessionDelegate {
     /// Acts as the backend of a client session.
     ///
     /// With `forwardsOutput`, the output is kept for another session.
-    init(asking limits: HeadLimits, window: Int = StreamReceiveWindow.fullSize, passesOn: Bool = false) {
-        let configuration = HTTP2Configuration(asking: limits, window: window)
-        self.session = HTTP2Session(configuration, isSecure: false, workspace: HeaderBufferPool(randomWord: { 0 }))
-        self.passesOn = passesOn
+    init(responseLimits limits: HeadLimits, window: Int = StreamReceiveWindow.fullSize, forwardsOutput: Bool = false) {
+        let configuration = HTTP2Configuration(responseLimits: limits, window: window)
+        self.session = HTTP2Session(configuration, isSecure: false, bufferPool: HeaderBufferPool(randomWord: { 0 }))
+        self.forwardsOutput = forwardsOutput
         self.read()
     }
 
     /// Creates the server side for a client session.
     init(joining client: FramePeer) {
-        let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
-        let configuration = HTTP2Configuration(serving: limits, streams: 100, takesTunnels: false)
-        self.session = HTTP2Session(configuration, isSecure: false, workspace: HeaderBufferPool(randomWord: { 0 }))
-        self.session.user = self
-        self.passesOn = true
+        let limits = HeadLimits(headerSize: 32_768, headerCount: 100)
+        let configuration = HTTP2Configuration(requestLimits: limits, streams: 100, supportsExtendedConnect: false)
+        self.session = HTTP2Session(configuration, isSecure: false, bufferPool: HeaderBufferPool(randomWord: { 0 }))
+        self.session.delegate = self
+        self.forwardsOutput = true
     }
 
     /// Whether the session's output is kept for another session.
-    private var passesOn = false
+    private var forwardsOutput = false
 
     /// Passes the output of each of two sessions to the other one.
     func exchange(with other: FramePeer) {
@@ -136,17 +136,17 @@ final class FramePeer: StreamSessionDelegate {
             let bytes = Array(from.unread)
             from.unread = []
             bytes.withUnsafeBytes { to.session.receive($0, now: to.now) }
-            to.session.tellUsers()
-            for stream in to.streams { stream.stream?.textWasUsed() }
+            to.session.dispatchEvents()
+            for stream in to.streams { stream.stream?.inboundBytesConsumed() }
             to.serveComplete()
         }
     }
 
     /// Starts a request in a client's session.
-    func ask(_ head: String) -> TestStream {
+    func sendRequest(_ head: String) -> TestStream {
         let user = TestStream()
         let stream = self.session.makeStream()
-        stream.user = user
+        stream.delegate = user
         user.stream = stream
         self.streams.append(user)
         user.write(head)
@@ -154,7 +154,7 @@ final class FramePeer: StreamSessionDelegate {
         return user
     }
 
-    func user(for stream: MessageStream) -> any MessageStreamDelegate {
+    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate {
         let user = TestStream()
         user.stream = stream
         self.streams.append(user)
@@ -170,7 +170,7 @@ final class FramePeer: StreamSessionDelegate {
             let piece = Array(rest.prefix(self.readSize))
             rest = rest.dropFirst(piece.count)
             piece.withUnsafeBytes { self.session.receive($0, now: self.now) }
-            self.session.tellUsers()
+            self.session.dispatchEvents()
             self.serveComplete()
             self.read()
         }
@@ -178,7 +178,7 @@ final class FramePeer: StreamSessionDelegate {
 
     private func serveComplete() {
         guard let serve = self.serve else { return }
-        for stream in self.streams where stream.news.contains(.complete) {
+        for stream in self.streams where stream.events.contains(.complete) {
             if self.served.insert(ObjectIdentifier(stream)).inserted { serve(stream) }
         }
     }
@@ -191,10 +191,10 @@ final class FramePeer: StreamSessionDelegate {
         while true {
             let count = target.withUnsafeMutableBytes { self.session.produce(into: $0) }
             self.unread += target.prefix(count)
-            self.session.tellUsers()
-            if count == 0, !self.session.hasMore { break }
+            self.session.dispatchEvents()
+            if count == 0, !self.session.hasMoreOutput { break }
         }
-        guard !self.passesOn else { return }
+        guard !self.forwardsOutput else { return }
         // A client's session begins with a preface.
         if self.unread.starts(with: Self.preface) { self.unread = self.unread.dropFirst(Self.preface.count) }
         while let frame = Frame(from: &self.unread) { self.take(frame) }
@@ -205,26 +205,26 @@ final class FramePeer: StreamSessionDelegate {
         case Frame.Kind.headers, Frame.Kind.continuation:
             self.block += frame.payload
             if frame.type == Frame.Kind.headers, frame.isLast {
-                self.answers[frame.stream, default: ReceivedMessage()].isComplete = true
+                self.responses[frame.stream, default: ReceivedMessage()].isComplete = true
             }
             guard frame.flags & 4 != 0 else { return }
-            if let fields = try? self.decoder.decode(self.block) {
-                self.answers[frame.stream, default: ReceivedMessage()].sections.append(fields)
+            if let headers = try? self.decoder.decode(self.block) {
+                self.responses[frame.stream, default: ReceivedMessage()].sections.append(headers)
             } else {
                 self.isUndecodable = true
             }
             self.block = []
         case Frame.Kind.data:
-            self.answers[frame.stream, default: ReceivedMessage()].body += frame.payload
-            if frame.isLast { self.answers[frame.stream]?.isComplete = true }
-        case Frame.Kind.reset: self.answers[frame.stream, default: ReceivedMessage()].reset = frame.number()
+            self.responses[frame.stream, default: ReceivedMessage()].body += frame.payload
+            if frame.isLast { self.responses[frame.stream]?.isComplete = true }
+        case Frame.Kind.reset: self.responses[frame.stream, default: ReceivedMessage()].reset = frame.number()
         default: self.frames.append(frame)
         }
     }
 
     /// Sends a header section.
-    func begin(_ stream: Int, _ fields: [(String, String)] = request, isLast: Bool = true) {
-        self.send(Self.section(stream, TestHeaderList(fields).block, isLast: isLast))
+    func begin(_ stream: Int, _ headers: [(String, String)] = request, isLast: Bool = true) {
+        self.send(Self.section(stream, TestHeaderList(headers).block, isLast: isLast))
     }
 
     /// A HEADERS frame with a whole block.
@@ -236,10 +236,10 @@ final class FramePeer: StreamSessionDelegate {
         self.send(Frame(type: Frame.Kind.data, flags: isLast ? 1 : 0, stream: stream, payload: Array(text.utf8)))
     }
 
-    func answer(_ stream: Int) -> ReceivedMessage { self.answers[stream] ?? ReceivedMessage() }
+    func response(_ stream: Int) -> ReceivedMessage { self.responses[stream] ?? ReceivedMessage() }
 
     /// The error code of the last GOAWAY; nil while there was none.
-    var goodbye: Int? { self.frames.last { $0.type == Frame.Kind.goAway }?.number(at: 4) }
+    var goAwayCode: Int? { self.frames.last { $0.type == Frame.Kind.goAway }?.number(at: 4) }
 
     /// The total window granted on a stream; stream 0 is the connection.
     func granted(_ stream: Int) -> Int {

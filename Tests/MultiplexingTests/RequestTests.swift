@@ -9,10 +9,10 @@ struct RequestTests {
     static let line = FramePeer.request
 
     /// The translated request, or its error.
-    private func outcome(_ fields: [(String, String)], isLast: Bool = true) -> (text: String, fault: HeaderSectionError?) {
+    private func outcome(_ headers: [(String, String)], isLast: Bool = true) -> (text: String, fault: HeaderSectionError?) {
         let client = FramePeer()
-        client.begin(1, fields, isLast: isLast)
-        return (client.streams.first?.string ?? "", client.streams.first?.stream?.fault?.rule)
+        client.begin(1, headers, isLast: isLast)
+        return (client.streams.first?.string ?? "", client.streams.first?.stream?.violation?.rule)
     }
 
     @Test("a header section becomes a request head")
@@ -43,8 +43,8 @@ struct RequestTests {
 
     @Test("Host may replace or repeat :authority, with or without the default port")
     func host() {
-        let fields = Self.line.filter { $0.0 != ":authority" }
-        #expect(outcome(fields + [("host", "b.example")]).text.contains("\r\nhost: b.example\r\n"))
+        let headers = Self.line.filter { $0.0 != ":authority" }
+        #expect(outcome(headers + [("host", "b.example")]).text.contains("\r\nhost: b.example\r\n"))
         for host in ["A.example", "a.example:443"] {
             let both = outcome(Self.line + [("host", host)]).text
             #expect(both.contains("\r\nHost: a.example\r\n") && !both.contains("host:"))
@@ -59,46 +59,46 @@ struct RequestTests {
         let client = FramePeer()
         client.begin(1, Self.connect + [("sec-websocket-key", "own"), ("origin", "a")], isLast: false)
         let stream = try #require(client.streams.first?.stream)
-        let key = try #require(stream.key)
+        let key = try #require(stream.webSocketKey)
         let expected =
             "GET / HTTP/1.1\r\nHost: a.example\r\nConnection: close, Upgrade\r\nUpgrade: WebSocket\r\n"
-            + "Sec-WebSocket-Key: \(key.text)\r\norigin: a\r\n\r\n"
-        #expect(client.streams[0].string == expected && stream.asksForProtocol && key.text.utf8.count == 24)
+            + "Sec-WebSocket-Key: \(key.value)\r\norigin: a\r\n\r\n"
+        #expect(client.streams[0].string == expected && stream.isExtendedConnect && key.value.utf8.count == 24)
         client.sendData("GET /", on: 1)
         #expect(client.streams[0].string == expected + "GET /")
         for name in ["", "a, b", "a b", "a/", "a/b/c"] {
-            var fields = Self.connect
-            fields[1].1 = name
-            #expect(outcome(fields, isLast: false).fault == .malformedValue, "\(name)")
+            var headers = Self.connect
+            headers[1].1 = name
+            #expect(outcome(headers, isLast: false).fault == .malformedValue, "\(name)")
         }
         #expect(outcome(Self.connect + [("content-length", "0")], isLast: false).fault == .malformedLength)
     }
 
     /// A header section that must be rejected.
     struct InvalidSection: Sendable, CustomTestStringConvertible {
-        let fault: HeaderSectionError
-        let fields: [(String, String)]
+        let sectionError: HeaderSectionError
+        let headers: [(String, String)]
 
-        var testDescription: String { "\(self.fault): \(self.fields.suffix(2))" }
+        var testDescription: String { "\(self.sectionError): \(self.headers.suffix(2))" }
 
         /// A valid section followed by extra headers.
-        init(_ fault: HeaderSectionError, _ more: (String, String)...) {
-            self.fault = fault
-            self.fields = RequestTests.line + more
+        init(_ sectionError: HeaderSectionError, _ more: (String, String)...) {
+            self.sectionError = sectionError
+            self.headers = RequestTests.line + more
         }
 
         /// A valid section with one pseudo-header changed or removed.
-        init(_ fault: HeaderSectionError, _ name: String, is value: String?) {
-            self.fault = fault
-            self.fields = RequestTests.line.compactMap { field in
-                if field.0 != name { field } else if let value { (name, value) } else { nil }
+        init(_ sectionError: HeaderSectionError, _ name: String, is value: String?) {
+            self.sectionError = sectionError
+            self.headers = RequestTests.line.compactMap { header in
+                if header.0 != name { header } else if let value { (name, value) } else { nil }
             }
         }
 
         /// A valid section preceded by another header.
-        init(_ fault: HeaderSectionError, first: (String, String)) {
-            self.fault = fault
-            self.fields = [first] + RequestTests.line
+        init(_ sectionError: HeaderSectionError, first: (String, String)) {
+            self.sectionError = sectionError
+            self.headers = [first] + RequestTests.line
         }
     }
 
@@ -109,19 +109,19 @@ struct RequestTests {
         InvalidSection(.malformedValue, ("x", "1\r\nhost: b")), InvalidSection(.malformedValue, ("x", "1\n")),
         InvalidSection(.malformedValue, ("x", "a\0b")), InvalidSection(.malformedValue, ("x", " 1")),
         InvalidSection(.malformedValue, ("x", "1\t")),
-        InvalidSection(.connectionField, ("connection", "close")), InvalidSection(.connectionField, ("keep-alive", "1")),
-        InvalidSection(.connectionField, ("proxy-connection", "close")), InvalidSection(.connectionField, ("upgrade", "h2c")),
-        InvalidSection(.connectionField, ("transfer-encoding", "chunked")), InvalidSection(.connectionField, ("te", "gzip")),
-        InvalidSection(.connectionField, ("te", "trailers, gzip")), InvalidSection(.differingHosts, ("host", "b.example")),
+        InvalidSection(.connectionSpecificHeader, ("connection", "close")), InvalidSection(.connectionSpecificHeader, ("keep-alive", "1")),
+        InvalidSection(.connectionSpecificHeader, ("proxy-connection", "close")), InvalidSection(.connectionSpecificHeader, ("upgrade", "h2c")),
+        InvalidSection(.connectionSpecificHeader, ("transfer-encoding", "chunked")), InvalidSection(.connectionSpecificHeader, ("te", "gzip")),
+        InvalidSection(.connectionSpecificHeader, ("te", "trailers, gzip")), InvalidSection(.differingHosts, ("host", "b.example")),
         InvalidSection(.malformedLength, ("content-length", "+1")), InvalidSection(.malformedLength, ("content-length", "1, 1")),
         InvalidSection(.malformedLength, ("content-length", "")), InvalidSection(.malformedLength, ("content-length", "1")),
         InvalidSection(.malformedLength, ("content-length", "0"), ("content-length", "0")),
         InvalidSection(.malformedLength, ("content-length", "99999999999999999999")),
-        InvalidSection(.unknownPseudoField, (":status", "200")), InvalidSection(.unknownPseudoField, (":protocol", "websocket")),
-        InvalidSection(.repeatedPseudoField, (":path", "/")), InvalidSection(.repeatedPseudoField, (":authority", "b")),
-        InvalidSection(.missingPseudoField, first: ("x", "1")), InvalidSection(.misplacedPseudoField, ("x", "1"), (":path", "/")),
-        InvalidSection(.missingPseudoField, ":method", is: nil), InvalidSection(.missingPseudoField, ":scheme", is: nil),
-        InvalidSection(.missingPseudoField, ":path", is: nil), InvalidSection(.missingPseudoField, ":authority", is: ""),
+        InvalidSection(.unknownPseudoHeader, (":status", "200")), InvalidSection(.unknownPseudoHeader, (":protocol", "websocket")),
+        InvalidSection(.repeatedPseudoHeader, (":path", "/")), InvalidSection(.repeatedPseudoHeader, (":authority", "b")),
+        InvalidSection(.missingPseudoHeader, first: ("x", "1")), InvalidSection(.misplacedPseudoHeader, ("x", "1"), (":path", "/")),
+        InvalidSection(.missingPseudoHeader, ":method", is: nil), InvalidSection(.missingPseudoHeader, ":scheme", is: nil),
+        InvalidSection(.missingPseudoHeader, ":path", is: nil), InvalidSection(.missingPseudoHeader, ":authority", is: ""),
         InvalidSection(.malformedMethod, ":method", is: "GET / HTTP/1.1"), InvalidSection(.malformedMethod, ":method", is: ""),
         InvalidSection(.malformedPath, ":path", is: "/ HTTP/1.1"), InvalidSection(.malformedPath, ":path", is: ""),
         InvalidSection(.malformedPath, ":path", is: "http://b/"), InvalidSection(.malformedPath, ":path", is: "*"),
@@ -136,14 +136,14 @@ struct RequestTests {
     )
     func malformed(_ refused: InvalidSection) {
         let client = FramePeer()
-        client.begin(1, refused.fields)
-        #expect(client.streams[0].stream?.fault?.rule == refused.fault)
+        client.begin(1, refused.headers)
+        #expect(client.streams[0].stream?.violation?.rule == refused.sectionError)
         client.streams[0].write("HTTP/1.1 400 Bad Request\r\nContent-Length: 3\r\n\r\nno\n")
         client.read()
-        let answer = client.answer(1)
-        #expect(answer.status == "400" && answer.text == "no\n" && !answer.isComplete && answer.reset == 1)
+        let response = client.response(1)
+        #expect(response.status == "400" && response.text == "no\n" && !response.isComplete && response.reset == 1)
         client.begin(3)
-        #expect(client.streams[1].text.count > 0 && client.goodbye == nil)
+        #expect(client.streams[1].text.count > 0 && client.goAwayCode == nil)
     }
 
     @Test("values keep their bytes")
@@ -153,13 +153,13 @@ struct RequestTests {
         var block: [UInt8] = TestHeaderList(Self.line).block
         for part in [[0], TestHeaderList.text([0x78]), TestHeaderList.text(value)] as [[UInt8]] { block += part }
         client.send(FramePeer.section(1, block))
-        let field: [UInt8] = Array("x: ".utf8) + value + Array("\r\n\r\n".utf8)
-        #expect(Array(client.streams[0].text.suffix(13)) == field)
+        let header: [UInt8] = Array("x: ".utf8) + value + Array("\r\n\r\n".utf8)
+        #expect(Array(client.streams[0].text.suffix(13)) == header)
     }
 
     @Test("an oversized head is truncated just past the limit, even on the first request")
     func tooLong() {
-        let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerFields: 10))
+        let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerCount: 10))
         for stream in [1, 3] {
             let more = (0..<100).map { ("x-\($0)", String(repeating: "a", count: 300)) }
             let block = TestHeaderList(Self.line + more).block
@@ -168,8 +168,8 @@ struct RequestTests {
                 Frame(type: Frame.Kind.continuation, flags: 4, stream: stream, payload: Array(block.dropFirst(16_384)))
             )
         }
-        for stream in client.streams { #expect(2_048..<2_600 ~= stream.text.count && stream.stream?.fault == nil) }
-        #expect(client.streams.count == 2 && client.goodbye == nil)
+        for stream in client.streams { #expect(2_048..<2_600 ~= stream.text.count && stream.stream?.violation == nil) }
+        #expect(client.streams.count == 2 && client.goAwayCode == nil)
     }
 
     @Test("a body is forwarded chunked or plain, and its end is reported")
@@ -181,9 +181,9 @@ struct RequestTests {
         #expect(client.streams[0].string.hasSuffix("\r\n\r\n3\r\nabc\r\n0\r\nx-sum: 1\r\n\r\n"))
         client.begin(3, Self.line + [("content-length", "5")], isLast: false)
         client.sendData("ab", on: 3)
-        #expect(!client.streams[1].news.contains(.complete))
+        #expect(!client.streams[1].events.contains(.complete))
         client.sendData("cde", on: 3, isLast: true)
-        #expect(client.streams[1].string.hasSuffix("\r\n\r\nabcde") && client.streams[1].news.contains(.complete))
+        #expect(client.streams[1].string.hasSuffix("\r\n\r\nabcde") && client.streams[1].events.contains(.complete))
     }
 
     @Test("a body with the wrong length or ending is an error", arguments: 0..<5)
@@ -197,6 +197,6 @@ struct RequestTests {
         case 3: client.begin(1, [("x", "1")], isLast: false)
         default: client.begin(1, [(":path", "/")])
         }
-        #expect(client.streams[0].stream?.fault != nil && client.goodbye == nil)
+        #expect(client.streams[0].stream?.violation != nil && client.goAwayCode == nil)
     }
 }

@@ -6,15 +6,15 @@ import Testing
 
 @Suite("Translating HTTP/2 responses to HTTP/1.1")
 struct ResponseTests {
-    private static let limits = HeadLimits(headerSize: 65_536, headerFields: 200)
+    private static let limits = HeadLimits(headerSize: 65_536, headerCount: 200)
     private static let get = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let end = "Connection: close\r\n\r\n"
 
-    private func outcome(_ fields: [(String, String)], isLast: Bool = true, to head: String = get) -> TestStream {
-        let backend = FramePeer(asking: Self.limits)
+    private func outcome(_ headers: [(String, String)], isLast: Bool = true, to head: String = get) -> TestStream {
+        let backend = FramePeer(responseLimits: Self.limits)
         backend.send(Frame(type: Frame.Kind.settings))
-        let stream = backend.ask(head)
-        backend.begin(1, fields, isLast: isLast)
+        let stream = backend.sendRequest(head)
+        backend.begin(1, headers, isLast: isLast)
         return stream
     }
 
@@ -27,35 +27,35 @@ struct ResponseTests {
         #expect(outcome([(":status", "299")]).string.hasPrefix("HTTP/1.1 299 \r\n"))
         #expect(outcome([(":status", "204")]).string == "HTTP/1.1 204 No Content\r\n\(Self.end)")
         let head = outcome([(":status", "200"), ("content-length", "5")], to: "HEAD / HTTP/1.1\r\nHost: a\r\n\r\n")
-        #expect(head.string.contains("\r\nContent-Length: 5\r\n") && head.stream?.fault == nil)
+        #expect(head.string.contains("\r\nContent-Length: 5\r\n") && head.stream?.violation == nil)
     }
 
     @Test("interim responses come first, and gRPC bodies are chunked to allow trailers")
     func more() {
-        let backend = FramePeer(asking: Self.limits)
+        let backend = FramePeer(responseLimits: Self.limits)
         backend.send(Frame(type: Frame.Kind.settings))
-        let stream = backend.ask(Self.get)
+        let stream = backend.sendRequest(Self.get)
         backend.begin(1, [(":status", "103"), ("link", "</a>")], isLast: false)
         #expect(stream.string == "HTTP/1.1 103 \r\nlink: </a>\r\n\r\n")
-        let fields = [(":status", "200"), ("content-type", "application/grpc"), ("content-length", "5")]
-        backend.begin(1, fields, isLast: false)
+        let headers = [(":status", "200"), ("content-type", "application/grpc"), ("content-length", "5")]
+        backend.begin(1, headers, isLast: false)
         backend.sendData("hello", on: 1)
         backend.begin(1, [("grpc-status", "0")])
         #expect(stream.string.hasSuffix("chunked\r\n\(Self.end)5\r\nhello\r\n0\r\ngrpc-status: 0\r\n\r\n"))
-        #expect(stream.news.contains(.complete) && stream.news.contains(.closed))
+        #expect(stream.events.contains(.complete) && stream.events.contains(.closed))
     }
 
     @Test("extended CONNECT waits for backend support, and a 2xx becomes a 101")
     func tunnel() {
-        let backend = FramePeer(asking: Self.limits)
+        let backend = FramePeer(responseLimits: Self.limits)
         // The example of RFC 6455 section 1.3.
         let key = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="
-        let stream = backend.ask(
+        let stream = backend.sendRequest(
             "GET /x HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\(key)\r\n\r\n"
         )
-        #expect(backend.answer(1).sections.isEmpty)
+        #expect(backend.response(1).sections.isEmpty)
         backend.send(Frame(type: Frame.Kind.settings, payload: [0, 8, 0, 0, 0, 1]))
-        let asked = backend.answer(1).sections.first
+        let asked = backend.response(1).sections.first
         #expect(asked?.first(name: ":method") == "CONNECT" && asked?.first(name: ":protocol") == "websocket")
         backend.begin(1, [(":status", "200"), ("x-a", "1")], isLast: false)
         let lines = [
@@ -63,44 +63,44 @@ struct ResponseTests {
             "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", "", "",
         ]
         #expect(stream.string == lines.joined(separator: "\r\n"))
-        let other = FramePeer(asking: Self.limits)
-        let refused = other.ask(
+        let other = FramePeer(responseLimits: Self.limits)
+        let refused = other.sendRequest(
             "GET /x HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\(key)\r\n\r\n"
         )
         other.send(Frame(type: Frame.Kind.settings))
-        #expect(refused.news == .noTunnels && other.answer(1).sections.isEmpty)
+        #expect(refused.events == .extendedConnectUnsupported && other.response(1).sections.isEmpty)
     }
 
     @Test("malformed responses are rejected")
     func malformed() {
         let refused: [(HeaderSectionError, [(String, String)])] = [
-            (.missingPseudoField, []), (.missingPseudoField, [("x", "1"), (":status", "200")]),
+            (.missingPseudoHeader, []), (.missingPseudoHeader, [("x", "1"), (":status", "200")]),
             (.malformedStatus, [(":status", "20")]), (.malformedStatus, [(":status", "+20")]),
             (.malformedStatus, [(":status", "099")]), (.malformedStatus, [(":status", "101")]),
-            (.repeatedPseudoField, [(":status", "200"), (":status", "200")]),
-            (.unknownPseudoField, [(":status", "200"), (":path", "/")]),
+            (.repeatedPseudoHeader, [(":status", "200"), (":status", "200")]),
+            (.unknownPseudoHeader, [(":status", "200"), (":path", "/")]),
             (.malformedName, [(":status", "200"), ("A", "1")]),
             (.malformedValue, [(":status", "200"), ("a", "1\r\nb: 2")]),
-            (.connectionField, [(":status", "200"), ("connection", "close")]),
-            (.connectionField, [(":status", "200"), ("te", "trailers")]),
+            (.connectionSpecificHeader, [(":status", "200"), ("connection", "close")]),
+            (.connectionSpecificHeader, [(":status", "200"), ("te", "trailers")]),
             (.malformedLength, [(":status", "200"), ("content-length", "x")]),
             (.malformedLength, [(":status", "200"), ("content-length", "5")]), (.malformedLength, [(":status", "103")]),
         ]
-        for (fault, fields) in refused { #expect(outcome(fields).stream?.fault?.rule == fault, "\(fields)") }
-        #expect(outcome([(":status", "200"), ("A", "1")]).stream?.fault?.field == "A")
+        for (sectionError, headers) in refused { #expect(outcome(headers).stream?.violation?.rule == sectionError, "\(headers)") }
+        #expect(outcome([(":status", "200"), ("A", "1")]).stream?.violation?.field == "A")
     }
 
     @Test("trailers are forwarded; oversized ones keep only the gRPC status and message")
     func trailers() {
         let long = String(repeating: "%E2%82%AC", count: 1_000)
         for kilobytes in [0, 30, 100] {
-            let backend = FramePeer(asking: Self.limits)
+            let backend = FramePeer(responseLimits: Self.limits)
             backend.send(Frame(type: Frame.Kind.settings))
-            let stream = backend.ask(Self.get)
+            let stream = backend.sendRequest(Self.get)
             backend.begin(1, [(":status", "200")], isLast: false)
-            var fields = (0..<kilobytes).map { ("x-\($0)-bin", String(repeating: "QUJD", count: 250)) }
-            fields += [("grpc-status", "3"), ("grpc-message", kilobytes == 100 ? long : "bad")]
-            var block = TestHeaderList(fields).block[...]
+            var headers = (0..<kilobytes).map { ("x-\($0)-bin", String(repeating: "QUJD", count: 250)) }
+            headers += [("grpc-status", "3"), ("grpc-message", kilobytes == 100 ? long : "bad")]
+            var block = TestHeaderList(headers).block[...]
             var type = Frame.Kind.headers
             repeat {
                 let part = block.prefix(16_384)
@@ -109,7 +109,7 @@ struct ResponseTests {
                 type = Frame.Kind.continuation
             } while !block.isEmpty
             let lines = stream.string.components(behind: "\r\n0\r\n")
-            #expect(lines.count == (kilobytes == 100 ? 2 : fields.count))
+            #expect(lines.count == (kilobytes == 100 ? 2 : headers.count))
             #expect(lines.contains("grpc-status: 3"))
             // Truncation must not split a percent escape.
             if kilobytes == 100 {

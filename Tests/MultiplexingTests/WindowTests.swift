@@ -14,12 +14,12 @@ struct WindowTests {
         client.begin(1)
         client.streams[0].write("HTTP/1.1 200 OK\r\nContent-Length: 250\r\n\r\n" + String(repeating: "x", count: 250))
         client.read()
-        #expect(client.answer(1).body.count == 100 && client.streams[0].waitingBytes == 150)
+        #expect(client.response(1).body.count == 100 && client.streams[0].pendingOutboundBytes == 150)
         client.send(Frame(type: Frame.Kind.windowUpdate, stream: 1, payload: Frame.number(100, 4)))
-        #expect(client.answer(1).body.count == 200 && !client.answer(1).isComplete)
+        #expect(client.response(1).body.count == 200 && !client.response(1).isComplete)
         // SETTINGS change the windows of streams that are open.
         client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(150, 4)))
-        #expect(client.answer(1).body.count == 250 && client.answer(1).isComplete)
+        #expect(client.response(1).body.count == 250 && client.response(1).isComplete)
     }
 
     @Test("a response can end while the window is negative")
@@ -32,7 +32,7 @@ struct WindowTests {
             client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(0, 4)))
             client.streams[0].write(end)
             client.read()
-            #expect(client.answer(1).isComplete && client.answer(1).reset == nil)
+            #expect(client.response(1).isComplete && client.response(1).reset == nil)
         }
     }
 
@@ -44,12 +44,12 @@ struct WindowTests {
         let piece = String(repeating: "x", count: 16_000)
         for _ in 0..<4 { client.sendData(piece, on: 1) }
         #expect(client.granted(1) == 0)
-        client.streams[0].stream?.textWasUsed()
+        client.streams[0].stream?.inboundBytesConsumed()
         client.read()
         #expect(client.granted(1) == 64_000)
         for _ in 0..<4 {
             client.sendData(piece, on: 1)
-            client.streams[0].stream?.textWasUsed()
+            client.streams[0].stream?.inboundBytesConsumed()
             client.read()
         }
         #expect(client.granted(1) >= 262_144 - 65_535)
@@ -62,7 +62,7 @@ struct WindowTests {
         let client = FramePeer()
         client.begin(1, isLast: false)
         for _ in 0..<5 { client.sendData(String(repeating: "x", count: 16_000), on: 1) }
-        #expect(client.answer(1).reset == 3 && client.goodbye == nil)
+        #expect(client.response(1).reset == 3 && client.goAwayCode == nil)
     }
 
     @Test("output fits the given buffer without tiny frames")
@@ -76,7 +76,7 @@ struct WindowTests {
         var sizes: [Int] = []
         repeat {
             sizes.append(target.withUnsafeMutableBytes { client.session.produce(into: $0) })
-        } while client.session.hasMore
+        } while client.session.hasMoreOutput
         #expect(sizes.reduce(0, +) > 100_000 && sizes.count <= 4)
     }
 }

@@ -26,7 +26,7 @@ struct AccessLogReloadTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/slow" { try gate.pass() }
+                if request.target == "/slow" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -53,7 +53,7 @@ struct AccessLogReloadTests {
             gate.open()
             #expect(try slow.response().status == 200)
             try await self.until("old", in: directory, contains: #""target":"/slow""#)
-            await node.beginEnd()
+            await node.beginShutdown()
             slow.close()
             try node.untilEnded()
             #expect(try directory.text(of: "new") == "GET /quick 200 main\n/formed?key=REDACTED\n/formed?key=x\n")
@@ -63,7 +63,7 @@ struct AccessLogReloadTests {
 
     @Test("an unopenable log fails a reload but not startup")
     func cannotBeOpened() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let admin = "\nadmin: {address: \"127.0.0.1:0\"}"

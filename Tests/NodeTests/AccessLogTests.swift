@@ -56,7 +56,7 @@ struct AccessLogTests {
             """
         return try await serve(yaml: "\n" + yaml, stopping: [backend]) { node in
             try await body(node)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
             let text = try directory.text(of: "access.log")
             #expect(text.hasSuffix("\n"))
@@ -67,10 +67,10 @@ struct AccessLogTests {
     @Test("a line describes its exchange")
     func line() async throws {
         let whole = RawResponse.ok("hello", "Date: now")
-        let lines = try await lines(.answering(whole)) { node in
+        let lines = try await lines(.responding(whole)) { node in
             let client = try node.client()
-            let answer = try client.exchange(Request.with("POST", "/a?b=\"c\"\\", body: "12345678"))
-            #expect(answer.status == 200)
+            let response = try client.exchange(Request.with("POST", "/a?b=\"c\"\\", body: "12345678"))
+            #expect(response.status == 200)
             client.close()
         }
         let line = try #require(lines.first)
@@ -88,7 +88,7 @@ struct AccessLogTests {
 
     @Test("a line has the user agent, referer and request ID")
     func client() async throws {
-        let lines = try await lines(.answering()) { node in
+        let lines = try await lines(.responding()) { node in
             let client = try node.client()
             let agent = "User-Agent: curl/8 \"\u{E9}\\\""
             _ = try client.get("/named", agent, "Referer: https://b.example/x", "X-Request-ID: 17")
@@ -106,7 +106,7 @@ struct AccessLogTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = "routes: [{request_headers: {set: {X-Request-ID: \"${request_id}\"}}, pool: main}]"
         let tls = "tls: {certificates: [\(issued.yaml)]}"
         let lines = try await lines(backend, listener: tls, routes: routes) { node in
@@ -147,7 +147,7 @@ struct AccessLogTests {
 
     @Test("a reload reopens a rotated log, even if the configuration is invalid")
     func rotation() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let yaml = """
@@ -173,7 +173,7 @@ struct AccessLogTests {
 
     @Test("graceful shutdown loses no lines from many connections on several loops")
     func noneIsLost() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let lines = try await lines(backend, threads: 2) { node in
             for connection in 0..<10 {
                 let client = try node.client()
@@ -187,7 +187,7 @@ struct AccessLogTests {
     }
 
     @Test("local responses are logged with their error and reason")
-    func ownAnswers() async throws {
+    func localResponses() async throws {
         let backend = try Backend { connection in _ = try connection.request() }
         let routes = "routes: [{match: {path: /known}, pool: main}]"
         let lines = try await lines(backend, listener: "limits: {body_size: 3B}", routes: routes) { node in
@@ -208,7 +208,7 @@ struct AccessLogTests {
 
     @Test("malformed requests have a line too")
     func malformedRequest() async throws {
-        let lines = try await lines(try Backend.answering()) { node in
+        let lines = try await lines(try Backend.responding()) { node in
             let client = try node.client()
             #expect(try client.exchange("GET / HTTP/1.1\r\n\r\n").status == 400)
             client.close()

@@ -14,14 +14,14 @@ struct BackPressureTests {
     /// The most that node and kernel may buffer: both sides' socket buffers plus one read.
     private static let bufferedMax = 8 << 20
 
-    private static let pieceSize = 1 << 16
-    private static let pattern = (0..<pieceSize).map { UInt8(truncatingIfNeeded: $0 &+ ($0 >> 8) &* 7) }
+    private static let chunkSize = 1 << 16
+    private static let pattern = (0..<chunkSize).map { UInt8(truncatingIfNeeded: $0 &+ ($0 >> 8) &* 7) }
 
     /// A numbered chunk, so that reordering is detected.
-    private static func piece(at offset: Int) -> [UInt8] {
-        var piece = pattern
-        withUnsafeBytes(of: offset) { piece.replaceSubrange(0..<8, with: $0) }
-        return piece
+    private static func chunk(at offset: Int) -> [UInt8] {
+        var chunk = pattern
+        withUnsafeBytes(of: offset) { chunk.replaceSubrange(0..<8, with: $0) }
+        return chunk
     }
 
     /// Sends all bytes.
@@ -30,23 +30,23 @@ struct BackPressureTests {
     private static func sendAll(_ stream: ByteStream, stalled: Monitor<Int?>) throws {
         var offset = 0
         while offset < total {
-            let piece = piece(at: offset)
+            let chunk = chunk(at: offset)
             var sent = 0
-            while sent < piece.count {
+            while sent < chunk.count {
                 var descriptor = pollfd(fd: stream.descriptor, events: Int16(POLLOUT), revents: 0)
                 if poll(&descriptor, 1, 500) == 0 {
                     let count = offset + sent
                     stalled.update { if $0 == nil { $0 = count } }
                     continue
                 }
-                let count = piece[sent...].withUnsafeBytes {
+                let count = chunk[sent...].withUnsafeBytes {
                     send(stream.descriptor, $0.baseAddress, $0.count, CInt(MSG_NOSIGNAL) | CInt(MSG_DONTWAIT))
                 }
                 if count < 0, errno == EAGAIN { continue }
                 guard count > 0 else { throw WireError.reset }
                 sent += count
             }
-            offset += piece.count
+            offset += chunk.count
         }
         stalled.update { if $0 == nil { $0 = total } }
     }
@@ -56,9 +56,9 @@ struct BackPressureTests {
         var offset = 0
         while offset < total {
             // Without optimisation, == compares byte after byte.
-            let piece = try stream.read(pieceSize)
-            guard piece.count == pieceSize, memcmp(piece, Self.piece(at: offset), pieceSize) == 0 else { return false }
-            offset += pieceSize
+            let chunk = try stream.read(chunkSize)
+            guard chunk.count == chunkSize, memcmp(chunk, Self.chunk(at: offset), chunkSize) == 0 else { return false }
+            offset += chunkSize
         }
         return true
     }
@@ -93,8 +93,8 @@ struct BackPressureTests {
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             TestSocket.set(SO_SNDBUF, to: 1 << 16, on: connection.stream.descriptor)
-            let answer = "HTTP/1.1 200 OK\r\nContent-Length: \(Self.total)\r\n\r\n"
-            try connection.send(isTunnel ? WebSocket.answer(to: request) : answer)
+            let response = "HTTP/1.1 200 OK\r\nContent-Length: \(Self.total)\r\n\r\n"
+            try connection.send(isTunnel ? WebSocket.response(to: request) : response)
             try Self.sendAll(connection.stream, stalled: stalled)
             connection.waitForEnd()
         }
@@ -129,9 +129,9 @@ struct BackPressureTests {
         let backend = try Backend { connection in
             TestSocket.set(SO_RCVBUF, to: CInt(Self.receiveBuffer), on: connection.stream.descriptor)
             guard let request = try connection.head() else { return }
-            if unread == .tunnel || unread == .framedTunnel { try connection.send(WebSocket.answer(to: request)) }
-            try gate.pass()
-            if unread == .earlyBytes { try connection.send(WebSocket.answer(to: request)) }
+            if unread == .tunnel || unread == .framedTunnel { try connection.send(WebSocket.response(to: request)) }
+            try gate.wait()
+            if unread == .earlyBytes { try connection.send(WebSocket.response(to: request)) }
             let result = try Self.receiveAll(connection.stream)
             isIntact.update { $0 = result }
             try connection.send(RawResponse.ok())
@@ -166,7 +166,7 @@ struct BackPressureTests {
 
     @Test("a client that pipelines endlessly without reading is blocked")
     func endlessPipelining() async throws {
-        try await serve(.answering(RawResponse.ok(String(repeating: "x", count: 8_000)))) { node in
+        try await serve(.responding(RawResponse.ok(String(repeating: "x", count: 8_000)))) { node in
             let client = try Client(node.endpoint, receiveBuffer: Self.receiveBuffer)
             TestSocket.set(SO_SNDBUF, to: 1 << 16, on: client.stream.descriptor)
             let request = Request.get("/", "X-Long: \(String(repeating: "x", count: 4_000))")
@@ -247,8 +247,8 @@ struct BackPressureTests {
             try backend.record.wait("most of the upload") { $0.byteCount > upload.count - 1_000 }
             try client.sendAll(Array(upload.suffix(1_000)), on: stream, isLast: true)
             try backend.record.wait("all of it") { $0.byteCount > upload.count }
-            #expect(try client.answer(on: stream).text == "taken")
-            #expect(try client.answer(on: download).body.count == Self.total)
+            #expect(try client.response(on: stream).text == "taken")
+            #expect(try client.response(on: download).body.count == Self.total)
             #expect(client.partial(on: stream).reset == nil && client.goAways.isEmpty)
         }
     }

@@ -56,14 +56,14 @@ struct BackendHealthTests {
 
     @Test("four failures followed by a success cause no ejection")
     func failuresNotInARow() async throws {
-        let (moody, other) = (try SwitchableBackend(), try SwitchableBackend())
-        try await serve(moody.backend, other.backend) { node in
+        let (switchable, other) = (try SwitchableBackend(), try SwitchableBackend())
+        try await serve(switchable.backend, other.backend) { node in
             let client = try node.client()
             for round in 0..<50 {
-                moody.status.update { $0 = round % 5 == 4 ? 200 : 503 }
+                switchable.status.update { $0 = round % 5 == 4 ? 200 : 503 }
                 for _ in 0..<2 { _ = try client.get("/\(round)") }
             }
-            #expect(moody.traffic == 50 && other.traffic == 50)
+            #expect(switchable.traffic == 50 && other.traffic == 50)
         }
     }
 
@@ -87,7 +87,7 @@ struct BackendHealthTests {
     @Test("no more than the allowed fraction of a pool is ejected")
     func ejectionLimit() async throws {
         let backends = [try SwitchableBackend(), try SwitchableBackend()]
-        for moody in backends { moody.status.update { $0 = 504 } }
+        for switchable in backends { switchable.status.update { $0 = 504 } }
         try await serve(backends[0].backend, backends[1].backend) { node in
             let client = try node.client()
             // With all backends failing, the client gets their responses, never a 503 for lack of backends.
@@ -139,22 +139,22 @@ struct BackendHealthTests {
 
     @Test("a backend is down after three failed checks and up after one success")
     func activeChecks() async throws {
-        let (moody, other) = (try SwitchableBackend(), try SwitchableBackend())
+        let (switchable, other) = (try SwitchableBackend(), try SwitchableBackend())
         let check = "health_check: {path: /health, interval: 30ms, timeout: 5s}\npassive_health: off"
-        try await serve(moody.backend, other.backend, pool: check) { node in
+        try await serve(switchable.backend, other.backend, pool: check) { node in
             try await node.untilReady()
             let client = try node.client()
             for _ in 0..<4 { #expect(try client.get().status == 200) }
-            #expect(moody.traffic == 2)
-            moody.status.update { $0 = 500 }
+            #expect(switchable.traffic == 2)
+            switchable.status.update { $0 = 500 }
             // Allow for a check that was already in flight.
-            try moody.untilChecked(5)
-            let before = moody.traffic
+            try switchable.untilChecked(5)
+            let before = switchable.traffic
             for _ in 0..<10 { #expect(try client.get().status == 200) }
-            #expect(moody.traffic == before)
-            moody.status.update { $0 = 200 }
+            #expect(switchable.traffic == before)
+            switchable.status.update { $0 = 200 }
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
-            while moody.traffic == before {
+            while switchable.traffic == before {
                 #expect(try client.get().status == 200)
                 try #require(ContinuousClock.now < deadline)
             }
@@ -166,7 +166,7 @@ struct BackendHealthTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/health" { try gate.pass() }
+                if request.target == "/health" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -185,10 +185,10 @@ struct BackendHealthTests {
     func newcomerIsUnused() async throws {
         let gate = ThreadLatch()
         let (old, new) = (
-            try Backend.answering(),
+            try Backend.responding(),
             try Backend { connection in
                 while let request = try connection.request() {
-                    if request.target == "/health" { try gate.pass() }
+                    if request.target == "/health" { try gate.wait() }
                     try connection.send(RawResponse.ok())
                 }
             }
@@ -218,7 +218,7 @@ struct BackendHealthTests {
 
     @Test("a TCP check sends no data")
     func tcpCheck() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, pool: "health_check: {type: tcp, interval: 20ms}") { node in
             try await node.untilReady()
             try backend.record.wait("three checks") { $0.ended.count >= 3 }
@@ -229,7 +229,7 @@ struct BackendHealthTests {
 
     @Test("a check uses the configured path and host")
     func checkRequest() async throws {
-        let backend = try Backend.answering(RawResponse.status("204 No Content"))
+        let backend = try Backend.responding(RawResponse.status("204 No Content"))
         let check =
             "health_check: {path: \"/up?x=1\", host: app.example, expected_statuses: [\"200-299\"], interval: 20ms}"
         try await serve(backend, pool: check) { node in

@@ -8,7 +8,7 @@ struct BackupBackendTests {
     @Test("the first request that finds no primary backend goes to the backup, without a health check")
     func atOnce() async throws {
         let dead = try Backend.refusing()
-        let (spare, last) = (try Backend.answering(RawResponse.ok("spare")), try Backend.answering())
+        let (spare, last) = (try Backend.responding(RawResponse.ok("spare")), try Backend.responding())
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
             pools:
@@ -25,7 +25,7 @@ struct BackupBackendTests {
 
     @Test("a backup gets no traffic while a primary backend is up")
     func standsBack() async throws {
-        let (first, spare) = (try Backend.answering(RawResponse.ok("first")), try Backend.answering(RawResponse.ok("spare")))
+        let (first, spare) = (try Backend.responding(RawResponse.ok("first")), try Backend.responding(RawResponse.ok("spare")))
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
             pools: {main: {backends: [{address: "\(spare.address)", backup: true}, "\(first.address)"]}}
@@ -37,7 +37,7 @@ struct BackupBackendTests {
 
     @Test("a backup gets no traffic just because its first check finishes earlier")
     func atTheStart() async throws {
-        let spare = try Backend.answering(RawResponse.ok("spare"))
+        let spare = try Backend.responding(RawResponse.ok("spare"))
         let first = try Backend { connection in
             while let request = try connection.request() {
                 if request.target != "/check" { try connection.send(RawResponse.ok("first")) }

@@ -20,7 +20,7 @@ struct BalancingTests {
 
     @Test("round robin keeps exact proportions")
     func roundRobin() async throws {
-        let (heavy, light) = (try Backend.answering(), try Backend.answering())
+        let (heavy, light) = (try Backend.responding(), try Backend.responding())
         let list = ["{address: \"\(heavy.address)\", weight: 3}", "\"\(light.address)\""]
         try await serve(yaml: yaml("algorithm: round_robin", list), stopping: [heavy, light]) { node in
             let client = try node.client()
@@ -34,7 +34,7 @@ struct BalancingTests {
 
     @Test("a backend of weight 0 gets nothing")
     func weightZero() async throws {
-        let (none, all) = (try Backend.answering(), try Backend.answering())
+        let (none, all) = (try Backend.responding(), try Backend.responding())
         let list = ["{address: \"\(none.address)\", weight: 0}", "\"\(all.address)\""]
         try await serve(yaml: yaml("algorithm: round_robin", list), stopping: [none, all]) {
             (node: RunningNode) async throws in
@@ -48,7 +48,7 @@ struct BalancingTests {
         let gate = ThreadLatch()
         let script: Backend.Script = { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.pass() }
+                if request.target == "/held" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -70,7 +70,7 @@ struct BalancingTests {
 
     @Test("a client's address always leads to the same backend")
     func ipHash() async throws {
-        let backends = try (0..<4).map { number in try Backend.answering(RawResponse.ok("\(number)")) }
+        let backends = try (0..<4).map { number in try Backend.responding(RawResponse.ok("\(number)")) }
         let list = backends.map { "\"\($0.address)\"" }
         try await serve(yaml: yaml("algorithm: ip_hash", list), stopping: backends) { node in
             var used: Set<String> = []
@@ -94,7 +94,7 @@ struct BalancingTests {
         ]
     )
     func keyed(algorithm: String, key: String) async throws {
-        let backends = try (0..<4).map { number in try Backend.answering(RawResponse.ok("\(number)")) }
+        let backends = try (0..<4).map { number in try Backend.responding(RawResponse.ok("\(number)")) }
         let list = backends.map { "\"\($0.address)\"" }
         let pool = "algorithm: \(algorithm)\n    hash_key: \(key)"
         try await serve(yaml: yaml(pool, list), stopping: backends) { node in
@@ -115,7 +115,7 @@ struct BalancingTests {
 
     @Test("keys of a backend that is down are served by others, and come back")
     func keyedAroundAFailure() async throws {
-        let backends = try (0..<3).map { number in try Backend.answering(RawResponse.ok("\(number)")) }
+        let backends = try (0..<3).map { number in try Backend.responding(RawResponse.ok("\(number)")) }
         let list = backends.map { "\"\($0.address)\"" }
         let pool = "algorithm: consistent_hash\n    hash_key: {header: X-User}"
         try await serve(yaml: yaml(pool, list), stopping: backends) { node in
@@ -167,7 +167,7 @@ struct BalancingTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok())
             }
         }

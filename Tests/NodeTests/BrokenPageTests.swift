@@ -20,7 +20,7 @@ struct BrokenPageTests {
         /// Responds with invalid HTTP.
         case garbage
 
-        func answer(_ connection: BackendConnection) throws {
+        func response(_ connection: BackendConnection) throws {
             switch self {
             case .silence: connection.waitForEnd()
             case .half:
@@ -33,11 +33,11 @@ struct BrokenPageTests {
     }
 
     /// A backend on which every path below `/broken` fails.
-    private func backend(_ fault: FailureMode) throws -> Backend {
+    private func backend(_ mode: FailureMode) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
                 if request.target.hasPrefix("/broken") {
-                    try fault.answer(connection)
+                    try mode.response(connection)
                 } else {
                     try connection.send(RawResponse.ok())
                 }
@@ -45,7 +45,7 @@ struct BrokenPageTests {
         }
     }
 
-    private func yaml(_ backends: [Backend], patience: String = "20s", pool: String = "") -> String {
+    private func yaml(_ backends: [Backend], timeout: String = "20s", pool: String = "") -> String {
         """
         listeners:
           web: {address: "127.0.0.1:0", pool: main}
@@ -53,7 +53,7 @@ struct BrokenPageTests {
           main:
             backends: [\(backends.map { "\"\($0.address)\"" }.joined(separator: ", "))]
             passive_health: {consecutive_failures: 3, base_ejection: 1h, max_ejection: 1h}
-            timeouts: {response: \(patience), idle: \(patience)}
+            timeouts: {response: \(timeout), idle: \(timeout)}
             keepalive: 0
             \(pool)
         admin: {address: "127.0.0.1:0"}
@@ -83,10 +83,10 @@ struct BrokenPageTests {
     }
 
     @Test("one client reloading a broken page causes no ejection, however it fails", arguments: FailureMode.allCases)
-    func reloads(fault: FailureMode) async throws {
-        let backends = [try backend(fault), try backend(fault)]
-        let patience = fault == .silence || fault == .half ? "50ms" : "20s"
-        try await serve(yaml: yaml(backends, patience: patience), stopping: backends) { node async throws in
+    func reloads(mode: FailureMode) async throws {
+        let backends = [try backend(mode), try backend(mode)]
+        let timeout = mode == .silence || mode == .half ? "50ms" : "20s"
+        try await serve(yaml: yaml(backends, timeout: timeout), stopping: backends) { node async throws in
             for number in 0..<12 { try ask(node, "/broken?\(number)") }
             #expect(backends.allSatisfy { $0.requests.count == 6 })
             #expect(try await ejections(node, backends) == 0)
@@ -109,7 +109,7 @@ struct BrokenPageTests {
     @Test("mirrored requests for a broken page cause no ejection")
     func mirrored() async throws {
         let shadows = [try backend(.status503), try backend(.status503)]
-        let front = try Backend.answering()
+        let front = try Backend.responding()
         let yaml = yaml(shadows).replacing("pool: main}", with: "routes: [{mirror: {pool: main}, pool: front}]}")
             .replacing("pools:\n", with: "pools:\n  front: {backends: [\"\(front.address)\"]}\n")
         try await serve(yaml: yaml, stopping: shadows + [front]) { node in
@@ -139,12 +139,12 @@ struct BrokenPageTests {
         // A response with a valid head resets the failure streak.
         arguments: FailureMode.allCases.filter { $0 != .half }
     )
-    func counted(fault: FailureMode) async throws {
-        let backends = [try backend(fault), try backend(fault)]
-        let patience = fault == .silence ? "50ms" : "20s"
-        try await serve(yaml: yaml(backends, patience: patience), stopping: backends) { node in
+    func counted(mode: FailureMode) async throws {
+        let backends = [try backend(mode), try backend(mode)]
+        let timeout = mode == .silence ? "50ms" : "20s"
+        try await serve(yaml: yaml(backends, timeout: timeout), stopping: backends) { node in
             for number in 0..<6 { try ask(node, "/broken/\(number)") }
-            if fault == .status500 || fault == .status501 {
+            if mode == .status500 || mode == .status501 {
                 #expect(try await ejections(node, backends) == 0)
             } else {
                 try await untilEjection(node, backends)
@@ -167,7 +167,7 @@ struct BrokenPageTests {
 
     @Test("broken connections always count as failures")
     func brokenConnections() async throws {
-        let good = try Backend.answering()
+        let good = try Backend.responding()
         let bad = try Backend { connection in _ = try connection.request() }
         try await serve(yaml: yaml([bad, good]), stopping: [bad, good]) { node in
             for _ in 0..<6 { try ask(node, "/broken") }

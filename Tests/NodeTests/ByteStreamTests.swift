@@ -6,7 +6,7 @@ import Testing
 @Suite struct ByteStreamTests {
     @Test("a closed stream does not use its descriptor, which another test may have by then")
     func closed() throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         defer { backend.stop() }
         let stream = ByteStream(try TestSocket.connect(backend.endpoint))
         stream.reset()

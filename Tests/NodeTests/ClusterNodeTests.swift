@@ -42,13 +42,13 @@ struct ClusterNodeTests {
 
     @Test("a draining node stops checking, and the idle node takes over")
     func drainEndsChecks() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         let pools = self.pools(backends, "health_check: {interval: 50ms}")
         try await withCluster(pools: pools, stopping: backends) { cluster in
             // Three of four check a backend.
             var nodes: [RunningNode] = []
             for name in ["one", "two", "three", "four"] { nodes.append(try await cluster.start(name)) }
-            for node in nodes { try await node.untilLiving("one", "two", "three", "four") }
+            for node in nodes { try await node.untilAlive("one", "two", "three", "four") }
             let spare = try await self.untilOneIsIdle(nodes)
             let draining = (spare + 1) % nodes.count
             #expect(try await nodes[draining].put("/v1/node", #"{"drain": true}"#).status == 200)
@@ -69,7 +69,7 @@ struct ClusterNodeTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/gated" { try gate.pass() }
+                if request.target == "/gated" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -78,10 +78,10 @@ struct ClusterNodeTests {
         }
         try await withCluster(pools: pools("/health"), stopping: [backend]) { cluster in
             try await cluster.start("one")
-            let newcomer = try await cluster.start("newcomer", pools: pools("/gated"), isAwaited: false)
+            let newcomer = try await cluster.start("newcomer", pools: pools("/gated"), waitsUntilReady: false)
             try await newcomer.until("apus_backend_up{pool=\"main\",backend=\"b0\"}", is: 1)
-            let answer = try await newcomer.admin("/readyz")
-            #expect(answer.status == 503 && answer.text.contains("no usable backend: main"))
+            let response = try await newcomer.admin("/readyz")
+            #expect(response.status == 503 && response.text.contains("no usable backend: main"))
             gate.open()
             try await newcomer.untilReady()
         }
@@ -91,18 +91,18 @@ struct ClusterNodeTests {
 
     @Test("two nodes with the same name both serve, and the newer one reports the conflict")
     func shareName() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let witness = try await cluster.start("witness")
             let older = try await cluster.start("twin")
-            try await witness.untilLiving("twin", "witness")
+            try await witness.untilAlive("twin", "witness")
             let younger = try await cluster.start("twin")
-            try await witness.untilLiving("twin", "twin~2", "witness")
+            try await witness.untilAlive("twin", "twin~2", "witness")
             var told = ""
             for node in [witness, older, younger] {
-                let answer = try await node.admin("/readyz")
-                #expect(answer.status == 200)
-                told += answer.text
+                let response = try await node.admin("/readyz")
+                #expect(response.status == 200)
+                told += response.text
                 #expect(try node.get().status == 200)
             }
             #expect(told.contains("another node has this name, so this one is twin~2"))
@@ -113,7 +113,7 @@ struct ClusterNodeTests {
 
     @Test("every metric is in the manual")
     func metricsAreDocumented() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let node = try await cluster.start("one")
             let text = try await node.admin("/metrics").text
@@ -132,15 +132,15 @@ struct ClusterNodeTests {
     // MARK: Overrides
 
     @Test("an override applies on all nodes and survives a full cluster restart")
-    func keepDecisions() async throws {
-        let backends = [try Backend.answering(), try Backend.answering()]
+    func keepOverrides() async throws {
+        let backends = [try Backend.responding(), try Backend.responding()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let weight = "apus_backend_weight{pool=\"main\",backend=\"b0\"}"
             var nodes = [try await cluster.start("one"), try await cluster.start("two")]
             #expect(try await nodes[1].put("/v1/pools/main/backends/b0", #"{"weight": 7}"#).status == 200)
             for node in nodes { try await node.until(weight, is: 7) }
             for node in nodes {
-                await node.beginEnd()
+                await node.beginShutdown()
                 try node.untilEnded()
             }
             // Start first the node on which no override was made.
@@ -157,7 +157,7 @@ struct ClusterNodeTests {
     func keepAlone() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         defer { for backend in backends { backend.stop() } }
         let yaml = """
             node: {name: alone, threads: 1, state_directory: \(directory.path)}
@@ -171,7 +171,7 @@ struct ClusterNodeTests {
             #expect(try await node.put("/v1/pools/main/backends/b0", #"{"weight": 7}"#).status == 200)
             #expect(try await node.put("/v1/pools/main/backends/b1", #"{"drain": true}"#).status == 200)
             #expect(try await node.metric(weight) == 7)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         try await serve(yaml: "\n" + yaml) { node in
@@ -181,7 +181,7 @@ struct ClusterNodeTests {
             #expect(try await node.metric(weight) == 7)
             #expect(try await node.admin("/v1/pools").text.contains(#""state":"draining""#))
             #expect(try await node.put("/v1/pools/main/backends/b1", #"{"drain": false}"#).status == 200)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         try await serve(yaml: "\n" + yaml) { node in
@@ -195,7 +195,7 @@ struct ClusterNodeTests {
 
     @Test("status shows the active key through a rotation, and insecure mode")
     func keys() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let open = try await cluster.start("open")
             let status = try await open.admin("/v1/status").text
@@ -215,7 +215,7 @@ struct ClusterNodeTests {
             #expect(before.count == 8 && before.allSatisfy(\.isHexDigit))
             #expect(!old.contains(before))
             _ = try cluster.write("cluster.key", "\(new)\n\(old)\n")
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             while try await keyID() == before, .now < deadline {}
             #expect(try await keyID() != before)
@@ -224,11 +224,11 @@ struct ClusterNodeTests {
 
     @Test("Prometheus metrics report members, gossip traffic and view age")
     func metrics() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let one = try await cluster.start("one")
             let two = try await cluster.start("two")
-            try await one.untilLiving("one", "two")
+            try await one.untilAlive("one", "two")
             try await one.until(#"apus_cluster_members{state="alive"}"#, is: 2)
             #expect(try await one.put("/v1/pools/main/backends/b0", #"{"weight": 7}"#).status == 200)
             try await two.until("apus_cluster_overrides", is: 1)
@@ -273,7 +273,7 @@ struct ClusterNodeTests {
                     #expect((later.values.lazy.compactMap { $0.samples[series] }.first ?? -1) >= before)
                 }
             }
-            await two.beginEnd()
+            await two.beginShutdown()
             try two.untilEnded()
             try await one.until(#"apus_cluster_members{state="left"}"#, is: 1)
             let last = try ParsedMetrics(try await one.admin("/metrics").text).families

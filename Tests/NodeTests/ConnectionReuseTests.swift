@@ -7,7 +7,7 @@ import Testing
 struct ConnectionReuseTests {
     @Test("requests from different clients reuse a pooled connection")
     func reuse() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { (node: RunningNode) async throws in
             for _ in 0..<5 { #expect(try node.get().status == 200) }
             #expect(backend.record.now.connections == 1)
@@ -17,7 +17,7 @@ struct ConnectionReuseTests {
 
     @Test("with keepalive 0, each connection serves one request and announces its close")
     func noKeepalive() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, pool: "keepalive: 0") { node in
             let client = try node.client()
             for _ in 0..<3 { #expect(try client.get().status == 200) }
@@ -29,12 +29,12 @@ struct ConnectionReuseTests {
 
     @Test("Connection: close from a backend does not close the client's connection")
     func backendSaysClose() async throws {
-        let backend = try Backend.answering(RawResponse.ok("ok", "Connection: close"))
+        let backend = try Backend.responding(RawResponse.ok("ok", "Connection: close"))
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<3 {
-                let answer = try client.get()
-                #expect(answer.status == 200 && answer["connection"] == nil)
+                let response = try client.get()
+                #expect(response.status == 200 && response["connection"] == nil)
             }
             #expect(backend.record.now.connections == 3)
         }
@@ -43,7 +43,7 @@ struct ConnectionReuseTests {
     @Test("an HTTP/1.0 backend's connection is reused only with keep-alive", arguments: [true, false])
     func backendOfHTTP10(keeps: Bool) async throws {
         let field = keeps ? "Connection: keep-alive\r\n" : ""
-        let backend = try Backend.answering("HTTP/1.0 200 OK\r\n\(field)Content-Length: 2\r\n\r\nok")
+        let backend = try Backend.responding("HTTP/1.0 200 OK\r\n\(field)Content-Length: 2\r\n\r\nok")
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<3 { #expect(try client.get().text == "ok") }
@@ -71,7 +71,7 @@ struct ConnectionReuseTests {
 
     @Test("an idle connection is closed after the pool's idle time")
     func idleTimeout() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, pool: "timeouts: {idle: 100ms}") { node in
             #expect(try node.get().status == 200)
             try backend.record.wait("the connection's end") { $0.ended == [0] }
@@ -83,7 +83,7 @@ struct ConnectionReuseTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -108,7 +108,7 @@ struct ConnectionReuseTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok())
             }
         }

@@ -30,7 +30,7 @@ import Testing
 
     @Test("container changes take effect on open connections")
     func changes() async throws {
-        let (one, two) = (try Backend.answering(RawResponse.ok("one")), try Backend.answering(RawResponse.ok("two")))
+        let (one, two) = (try Backend.responding(RawResponse.ok("one")), try Backend.responding(RawResponse.ok("two")))
         let containers = try FakeContainerSource()
         try await serve(yaml: Self.yaml, stopping: [one, two], containers: containers.watch) { node in
             let client = try node.client()
@@ -48,7 +48,7 @@ import Testing
 
     @Test("a container's new address updates its pool without replacing routes")
     func moves() async throws {
-        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
+        let (old, new) = (try Backend.responding(RawResponse.ok("old")), try Backend.responding(RawResponse.ok("new")))
         let containers = try FakeContainerSource(["a": container(old, path: "/")])
         try await serve(yaml: Self.yaml, stopping: [old, new], containers: containers.watch) { node in
             let client = try node.client()
@@ -67,7 +67,7 @@ import Testing
 
     @Test("host routes keep their pools as other containers leave, and their counters while their index is unchanged")
     func hosts() async throws {
-        let backends = try ["a", "b", "c", "wide"].map { try Backend.answering(RawResponse.ok($0)) }
+        let backends = try ["a", "b", "c", "wide"].map { try Backend.responding(RawResponse.ok($0)) }
         let parts = zip(backends, ["a.test, path_prefix: /own", "b.test", "c.test", "'*.test'"]).map { backend, host in
             container(backend, path: "/").replacing("path_prefix: /}", with: "host: \(host)}")
         }
@@ -96,7 +96,7 @@ import Testing
 
     @Test("hundreds of paths on one host keep their order and counters as other containers change")
     func manyPaths() async throws {
-        let backends = try ["a", "b", "c", "d"].map { try Backend.answering(RawResponse.ok($0)) }
+        let backends = try ["a", "b", "c", "d"].map { try Backend.responding(RawResponse.ok($0)) }
         let parts = zip(backends, ["/a", "/a/b", "/a/b/c", "/a/b/c/d"]).map { backend, path in
             let routes = (100..<250).map { "{match: {host: a.test, path_prefix: /\($0)\(path)}, pool: app}" }
             return """
@@ -138,7 +138,7 @@ import Testing
 
     @Test("a new container is served while another's first health check is pending")
     func firstChecks() async throws {
-        let (silent, good) = (try Backend { $0.waitForEnd() }, try Backend.answering())
+        let (silent, good) = (try Backend { $0.waitForEnd() }, try Backend.responding())
         let unchecked = container(silent, path: "/silent", pool: ", health_check: {timeout: 5s}")
         let containers = try FakeContainerSource(["silent": unchecked])
         try await serve(yaml: Self.yaml, stopping: [silent, good], containers: containers.watch) { node in
@@ -152,7 +152,7 @@ import Testing
 
     @Test("a container added while its key file was half-written is served once the file is complete")
     func brokenFile() async throws {
-        let (backend, directory) = (try Backend.answering(), try PrivateDirectory())
+        let (backend, directory) = (try Backend.responding(), try PrivateDirectory())
         defer { directory.remove() }
         let yaml = Self.yaml + "\nnode: {threads: 1, state_directory: \(directory.path)}"
         let containers = try FakeContainerSource()
@@ -184,7 +184,7 @@ import Testing
 
     @Test("valid container labels are served, and invalid ones are reported")
     func labels() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let engine = try engine(
             """
             [{"Id": "1", "Names": ["/blog"], "State": "running", "Status": "Up 2 seconds", "Created": 1, "Labels": {
@@ -204,7 +204,7 @@ import Testing
 
     @Test("a reload keeps the containers' configuration")
     func reload() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let containers = try FakeContainerSource(["a": container(backend, path: "/a")])
         try await serve(yaml: Self.yaml, stopping: [backend], containers: containers.watch) { node in
             let client = try node.client()
@@ -224,7 +224,7 @@ import Testing
 
     @Test("an invalid container is reported once and returns 503, and the others are served")
     func faults() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let bad = container(backend, path: "/bad", pool: ", algorithm: fair")
         let containers = try FakeContainerSource(["bad": bad])
         try await serve(yaml: Self.yaml, stopping: [backend], containers: containers.watch) { node in

@@ -29,9 +29,9 @@ struct DownCauseTests {
             ("what?\r\n\r\n", "", "invalid response"), ("", ", timeout: 50ms", "response timeout"),
         ]
     )
-    func checks(answer: String, keys: String, reason: String) async throws {
+    func checks(response: String, keys: String, reason: String) async throws {
         let backend = try Backend { connection in
-            while try connection.request() != nil { try connection.send(answer) }
+            while try connection.request() != nil { try connection.send(response) }
         }
         let pool = "health_check: {interval: 50ms, expect: fine\(keys)}"
         try await serve(backend, pool: pool, rest: Self.admin) { node async throws in
@@ -40,7 +40,7 @@ struct DownCauseTests {
     }
 
     @Test("a failed connection is reported as the reason")
-    func refusal() async throws {
+    func rejection() async throws {
         let backend = try Backend.refusing()
         try await serve(backend, pool: "health_check: {interval: 50ms}", rest: Self.admin) { node async throws in
             #expect(try await self.reason(node) == "connection refused")
@@ -90,7 +90,7 @@ struct DownCauseTests {
 
     @Test("an ejection names the last failure")
     func ejection() async throws {
-        let (bad, good) = (try Backend { _ = try $0.request() }, try Backend.answering())
+        let (bad, good) = (try Backend { _ = try $0.request() }, try Backend.responding())
         let pool = "passive_health: {consecutive_failures: 2, base_ejection: 1h, max_ejection: 1h}"
         try await serve(bad, good, pool: pool, rest: Self.admin) { node async throws in
             for _ in 0..<4 { #expect(try node.get().status == 200) }

@@ -10,7 +10,7 @@ struct DrainTests {
     private static func held(_ gate: ThreadLatch) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.pass() }
+                if request.target == "/held" { try gate.wait() }
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -41,11 +41,11 @@ struct DrainTests {
             let client = try node.client()
             try client.send(Request.get("/held"))
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            await node.beginEnd()
+            await node.beginShutdown()
             try untilRefused(endpoint)
             gate.open()
-            let answer = try client.response()
-            #expect(answer.text == "/held" && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.text == "/held" && response["connection"] == "close")
             #expect(try client.hasEnded())
             try node.untilEnded()
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
@@ -54,10 +54,10 @@ struct DrainTests {
 
     @Test("during the notice period the node keeps accepting and keeps connections alive")
     func notice() async throws {
-        try await serve(.answering(), rest: "drain: {notice: 500ms, deadline: 10s}") { node in
-            await node.beginEnd()
-            let answer = try node.get()
-            #expect(answer.status == 200 && answer["connection"] == nil)
+        try await serve(.responding(), rest: "drain: {notice: 500ms, deadline: 10s}") { node in
+            await node.beginShutdown()
+            let response = try node.get()
+            #expect(response.status == 200 && response["connection"] == nil)
             try untilRefused(node.endpoint)
             try node.untilEnded()
         }
@@ -65,12 +65,12 @@ struct DrainTests {
 
     @Test("idle connections are closed")
     func idleConnections() async throws {
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             let (used, fresh) = (try node.client(), try node.client())
             #expect(try used.get().status == 200)
             // A connection counts once the node has accepted it.
             #expect(try fresh.get().status == 200)
-            await node.beginEnd()
+            await node.beginShutdown()
             #expect(try used.hasEnded())
             #expect(try fresh.hasEnded())
             try node.untilEnded()
@@ -90,11 +90,11 @@ struct DrainTests {
             // Start sending, because an idle client gets only one second.
             let request = Request.get("/2")
             try kept.send(String(request.prefix(8)))
-            await node.beginEnd()
+            await node.beginShutdown()
             try untilRefused(endpoint)
             try kept.send(String(request.dropFirst(8)))
-            let answer = try kept.response()
-            #expect(answer.text == "/2" && answer["connection"] == "close")
+            let response = try kept.response()
+            #expect(response.text == "/2" && response["connection"] == "close")
             #expect(try kept.hasEnded())
             gate.open()
             #expect(try held.response().text == "/held")
@@ -109,7 +109,7 @@ struct DrainTests {
             let client = try node.client()
             try client.send(Request.get("/held"))
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            await node.beginEnd()
+            await node.beginShutdown()
             let rest = (try? client.stream.readToEnd()) ?? []
             #expect(!String(decoding: rest, as: UTF8.self).hasPrefix("HTTP/1.1 200"))
             try node.untilEnded()
@@ -122,7 +122,7 @@ struct DrainTests {
             let endpoint = node.endpoint
             let client = try node.client()
             let socket = try client.webSocket()
-            await node.beginEnd()
+            await node.beginShutdown()
             try untilRefused(endpoint)
             #expect(try socket.exchange("still there") == .text("still there"))
             client.close()
@@ -136,7 +136,7 @@ struct DrainTests {
         try await serve(backend, rest: "drain: {notice: 0s, deadline: 300ms}") { node in
             let client = try node.client()
             _ = try client.webSocket()
-            await node.beginEnd()
+            await node.beginShutdown()
             #expect(try client.hasEnded())
             try node.untilEnded()
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
@@ -171,7 +171,7 @@ struct DrainTests {
                 }
             }
             try answered.wait("traffic") { $0 > 100 }
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
             try running.wait("the clients' end") { $0 == 0 }
             #expect(lost.now == 0)

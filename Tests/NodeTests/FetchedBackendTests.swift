@@ -9,21 +9,21 @@ struct FetchedBackendTests {
     ///
     /// It never responds if that is nil.
     private struct Lists {
-        let answer: Monitor<String?>
+        let response: Monitor<String?>
         let server: Backend
 
         init(_ first: String) throws {
-            let answer = Monitor<String?>(first)
-            self.answer = answer
+            let response = Monitor<String?>(first)
+            self.response = response
             self.server = try Backend { connection in
                 while try connection.request() != nil {
-                    if let answer = answer.now { try connection.send(answer) } else { connection.waitForEnd() }
+                    if let response = response.now { try connection.send(response) } else { connection.waitForEnd() }
                 }
             }
         }
 
         /// Replaces the response.
-        func set(_ answer: String?) { self.answer.update { $0 = answer } }
+        func set(_ response: String?) { self.response.update { $0 = response } }
     }
 
     /// A list of backends.
@@ -34,12 +34,12 @@ struct FetchedBackendTests {
     /// Sends requests until the given backend responds.
     ///
     /// `isServed` requires every request to succeed meanwhile. A starting node does not wait long for its lists.
-    private func until(_ text: String, answers node: RunningNode, isServed: Bool = true) throws {
+    private func until(_ text: String, responses node: RunningNode, isServed: Bool = true) throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
-            let answer = try node.get()
-            #expect(!isServed || answer.status == 200)
-            if answer.text == text { return }
+            let response = try node.get()
+            #expect(!isServed || response.status == 200)
+            if response.text == text { return }
             if ContinuousClock.now > end { throw WireError.hang("waiting for \(text)") }
         }
     }
@@ -54,16 +54,16 @@ struct FetchedBackendTests {
 
     @Test("list changes apply, and a failed fetch keeps the last list and is reported without secrets")
     func followed() async throws {
-        let (one, two) = (try Backend.answering(RawResponse.ok("one")), try Backend.answering(RawResponse.ok("two")))
+        let (one, two) = (try Backend.responding(RawResponse.ok("one")), try Backend.responding(RawResponse.ok("two")))
         let lists = try Lists(list(one))
         let source = """
             url: "http://\(lists.server.address)/web?key=s3cret", interval: 100ms, timeout: 200ms, max_size: 1KiB, \
             headers: {authorization: Bearer s3cret}
             """
         try await serve(yaml: yaml(source), stopping: [one, two, lists.server]) { node async throws in
-            try until("one", answers: node, isServed: false)
+            try until("one", responses: node, isServed: false)
             lists.set(list(two))
-            try until("two", answers: node)
+            try until("two", responses: node)
             let labels = "{pool=\"main\",kind=\"url\",name=\"http://\(lists.server.address)/web?key=...\"}"
             #expect(try await node.metric("apus_source_entries\(labels)") == 1)
             let faults: [(answer: String?, reason: String)] = [
@@ -77,7 +77,7 @@ struct FetchedBackendTests {
                 try await node.until("apus_source_current\(labels)", is: 0)
                 let pools = try await node.admin("/v1/pools").text
                 #expect(pools.contains(fault.reason) && !pools.contains("s3cret"), "\(pools)")
-                try until("two", answers: node)
+                try until("two", responses: node)
                 lists.set(list(two))
                 try await node.until("apus_source_current\(labels)", is: 1)
             }
@@ -91,7 +91,7 @@ struct FetchedBackendTests {
     func secure() async throws {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
-        let backend = try Backend.answering(RawResponse.ok("one"))
+        let backend = try Backend.responding(RawResponse.ok("one"))
         let lists = try NginxTLSBackend(
             try authority.issue("lists", "DNS:lists.example"),
             """
@@ -105,31 +105,31 @@ struct FetchedBackendTests {
         let tls = "ca: \(authority.certificate), certificate: \(client.certificate), key: \(client.key)"
         func source(_ keys: String) -> String { "url: \"https://\(lists.address)/web\", tls: {\(keys)}" }
         try await serve(yaml: yaml(source("\(tls), server_name: lists.example")), stopping: [backend]) { node in
-            try until("one", answers: node, isServed: false)
+            try until("one", responses: node, isServed: false)
             // The certificate is not valid for the server's IP address.
             try await node.reload("\n" + yaml(source(tls)))
             let labels = "{pool=\"main\",kind=\"url\",name=\"https://\(lists.address)/web\"}"
             try await node.until("apus_source_current\(labels)", is: 0)
-            try until("one", answers: node)
+            try until("one", responses: node)
         }
     }
 
     @Test("a node that starts while the URL is down gets the list from other members")
-    func told() async throws {
-        let backend = try Backend.answering(RawResponse.ok("one"))
+    func listFromMembers() async throws {
+        let backend = try Backend.responding(RawResponse.ok("one"))
         let lists = try Lists(list(backend))
         let pools = "pools: {main: {backends: {url: \"http://\(lists.server.address)/web\", interval: 100ms}}}"
         try await withCluster(pools: pools, stopping: [backend, lists.server]) { cluster in
             let first = try await cluster.start("one")
-            try until("one", answers: first, isServed: false)
+            try until("one", responses: first, isServed: false)
             lists.server.stop()
-            let second = try await cluster.start("two", isAwaited: false)
-            try await first.untilLiving("one", "two")
+            let second = try await cluster.start("two", waitsUntilReady: false)
+            try await first.untilAlive("one", "two")
             let labels = "{pool=\"main\",kind=\"url\",name=\"http://\(lists.server.address)/web\"}"
             try await second.until("apus_source_entries\(labels)", is: 1)
             try await second.untilReady()
             // The pool receives the list a moment later.
-            try until("one", answers: second, isServed: false)
+            try until("one", responses: second, isServed: false)
             #expect(try await second.metric("apus_source_current\(labels)") == 0)
         }
     }

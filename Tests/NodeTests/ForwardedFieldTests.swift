@@ -7,7 +7,7 @@ import Testing
 struct ForwardedHeaderTests {
     /// Sends a request and returns it as the backend received it.
     private func received(_ text: String, at listener: String = "127.0.0.1:0") async throws -> Message {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "\(listener)", pool: main}
@@ -15,8 +15,8 @@ struct ForwardedHeaderTests {
               main: {backends: ["\(backend.address)"]}
             """
         return try await serve(yaml: yaml, stopping: [backend]) { node in
-            let answer = try node.exchange(text)
-            #expect(answer.status == 200)
+            let response = try node.exchange(text)
+            #expect(response.status == 200)
             return try #require(backend.requests.first)
         }
     }
@@ -37,15 +37,15 @@ struct ForwardedHeaderTests {
 
     @Test("a client's X-Forwarded-For is replaced")
     func forwardedForIsReplaced() async throws {
-        let fields = "X-Forwarded-For: 10.1.1.1\r\nx-forwarded-for: 10.2.2.2, 10.3.3.3\r\nVia: 1.0 first"
-        let request = try await received(Request.get("/", fields))
+        let headers = "X-Forwarded-For: 10.1.1.1\r\nx-forwarded-for: 10.2.2.2, 10.3.3.3\r\nVia: 1.0 first"
+        let request = try await received(Request.get("/", headers))
         #expect(request.values("x-forwarded-for") == ["127.0.0.1"])
         #expect(request.values("via") == ["1.0 first"])
     }
 
     @Test("a client's X-Forwarded-Proto, Host and Port are replaced")
-    func forgedFields() async throws {
-        let fields = """
+    func forgedHeaders() async throws {
+        let headers = """
             X-Forwarded-Proto: https\r
             X-Forwarded-Host: evil\r
             X-Forwarded-Port: 444\r
@@ -54,12 +54,12 @@ struct ForwardedHeaderTests {
             x_real_ip: 9.9.9.9\r
             Forwarded: proto=https;host=evil
             """
-        let request = try await received(Request.get("/", fields))
+        let request = try await received(Request.get("/", headers))
         #expect(request.values("x-forwarded-proto") == ["http"])
         #expect(request.values("x-forwarded-host") == ["a.example"])
         #expect(request.values("x-forwarded-port") == ["80"])
         #expect(request.values("x-real-ip") == ["127.0.0.1"])
-        let names = Set(request.fields.map { $0.name.lowercased() })
+        let names = Set(request.headers.map { $0.name.lowercased() })
         #expect(names.isDisjoint(with: ["x-forwarded-prefix", "x_real_ip", "forwarded"]))
     }
 
@@ -70,7 +70,7 @@ struct ForwardedHeaderTests {
         ]
     )
     func conditions(field: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = ["{match: {headers: {\(field)}}, pool: main}", "{respond: {status: 403}}"]
         try await serve(routes: routes, pools: ["main": backend]) { (node: RunningNode) async throws in
             #expect(try node.exchange(Request.get("/", field)).status == 403)
@@ -79,11 +79,11 @@ struct ForwardedHeaderTests {
 
     @Test("a condition on a forwarding header sees the value that the backend gets")
     func truth() async throws {
-        let backend = try Backend.answering()
-        let fields =
+        let backend = try Backend.responding()
+        let headers =
             "x-forwarded-for: 127.0.0.1, x-real-ip: 127.0.0.1, x-forwarded-proto: http, x-forwarded-port: \"81\", "
             + "x-forwarded-host: \"a:81\", x-forwarded-prefix: {present: false}"
-        let routes = ["{match: {headers: {\(fields)}}, pool: main}", "{respond: {status: 403}}"]
+        let routes = ["{match: {headers: {\(headers)}}, pool: main}", "{respond: {status: 403}}"]
         try await serve(routes: routes, pools: ["main": backend]) { (node: RunningNode) async throws in
             let forged = "X-Forwarded-For: 9.9.9.9\r\nX-Forwarded-Prefix: /a"
             #expect(try node.exchange("GET / HTTP/1.1\r\nHost: a:81\r\n\(forged)\r\n\r\n").status == 200)
@@ -93,7 +93,7 @@ struct ForwardedHeaderTests {
 
     @Test("a condition on X-Forwarded-Host sees a trusted proxy's value, as the backend does")
     func truthOfProxies() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = ["{match: {headers: {x-forwarded-host: shop.example}}, pool: main}", "{respond: {status: 403}}"]
         let trusted = "trusted_proxies: 127.0.0.1"
         try await serve(routes: routes, pools: ["main": backend], listener: trusted) {
@@ -109,7 +109,7 @@ struct ForwardedHeaderTests {
 
     @Test("the backend learns the prefix that a rewrite strips")
     func prefix() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path_prefix: /shop}, rewrite: {path_prefix: /}, pool: main}",
             "{match: {path_prefix: /api/v1}, rewrite: {path_prefix: /v1}, pool: main}",
@@ -132,7 +132,7 @@ struct ForwardedHeaderTests {
 
     @Test("hop-by-hop request headers are removed")
     func hopByHopOfRequest() async throws {
-        let fields = """
+        let headers = """
             Connection: keep-alive, X-Hop , x-other\r
             connection: Authorization-Hop\r
             X-Hop: 1\r
@@ -144,8 +144,8 @@ struct ForwardedHeaderTests {
             Upgrade: websocket\r
             X-Kept: 4
             """
-        let request = try await received(Request.get("/", fields))
-        let names = Set(request.fields.map { $0.name.lowercased() })
+        let request = try await received(Request.get("/", headers))
+        let names = Set(request.headers.map { $0.name.lowercased() })
         #expect(names.isDisjoint(with: ["connection", "x-hop", "x-other", "authorization-hop", "keep-alive"]))
         #expect(names.isDisjoint(with: ["proxy-connection", "te", "upgrade"]))
         #expect(request["x-kept"] == "4")
@@ -158,7 +158,7 @@ struct ForwardedHeaderTests {
         ]
     )
     func framingNamedByConnection(name: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             let framing = name == "Transfer-Encoding" ? "Transfer-Encoding: chunked" : "Content-Length: 8"
@@ -176,7 +176,7 @@ struct ForwardedHeaderTests {
 
     @Test("hop-by-hop response headers are removed")
     func hopByHopOfResponse() async throws {
-        let fields = """
+        let headers = """
             Connection: keep-alive, x-hop\r
             X-Hop: 1\r
             Keep-Alive: timeout=5\r
@@ -186,14 +186,14 @@ struct ForwardedHeaderTests {
             Set-Cookie: b=2\r
             Server: backend
             """
-        try await serve(.answering(RawResponse.ok("ok", fields))) { node in
+        try await serve(.responding(RawResponse.ok("ok", headers))) { node in
             let client = try node.client()
-            let answer = try client.get()
-            let names = Set(answer.fields.map { $0.name.lowercased() })
+            let response = try client.get()
+            let names = Set(response.headers.map { $0.name.lowercased() })
             #expect(names.isDisjoint(with: ["connection", "x-hop", "keep-alive", "proxy-connection", "upgrade"]))
-            #expect(answer.values("set-cookie") == ["a=1", "b=2"])
-            #expect(answer["server"] == "backend")
-            #expect(answer["x-forwarded-for"] == nil)
+            #expect(response.values("set-cookie") == ["a=1", "b=2"])
+            #expect(response["server"] == "backend")
+            #expect(response["x-forwarded-for"] == nil)
             #expect(try client.get().status == 200)
         }
     }

@@ -13,8 +13,8 @@ struct DiscoveredBackendTests {
         var port: Int { one.port }
 
         init() throws {
-            one = try Backend.answering(RawResponse.ok("one"))
-            two = try Backend.answering(RawResponse.ok("two"), at: .ip("127.0.0.2", port: one.port))
+            one = try Backend.responding(RawResponse.ok("one"))
+            two = try Backend.responding(RawResponse.ok("two"), at: .ip("127.0.0.2", port: one.port))
         }
     }
 
@@ -37,12 +37,12 @@ struct DiscoveredBackendTests {
     /// Sends requests until exactly these backends respond, each at least once in four requests.
     ///
     /// `isServed` requires every request to succeed meanwhile.
-    private func until(_ names: Set<String>, answer node: RunningNode, isServed: Bool = true) throws {
+    private func until(_ names: Set<String>, response node: RunningNode, isServed: Bool = true) throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
-            let answers = try (0..<4).map { _ in try node.get() }
-            #expect(!isServed || answers.allSatisfy { $0.status == 200 })
-            if Set(answers.map(\.text)) == names { return }
+            let responses = try (0..<4).map { _ in try node.get() }
+            #expect(!isServed || responses.allSatisfy { $0.status == 200 })
+            if Set(responses.map(\.text)) == names { return }
             if ContinuousClock.now > end { throw WireError.hang("waiting for \(names)") }
         }
     }
@@ -68,13 +68,13 @@ struct DiscoveredBackendTests {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 app\n")
         try await serveFound("[\"app:\(pair.port)\"]", hosts: hosts, stopping: pair) { node async throws in
-            try until(["one"], answer: node)
+            try until(["one"], response: node)
             hosts.set("127.0.0.2 app\n")
-            try until(["two"], answer: node)
+            try until(["two"], response: node)
             hosts.set("127.0.0.1 app\n127.0.0.2 app\n")
-            try until(["one", "two"], answer: node)
+            try until(["one", "two"], response: node)
             hosts.set("127.0.0.1 app\n")
-            try until(["one"], answer: node)
+            try until(["one"], response: node)
         }
     }
 
@@ -98,19 +98,19 @@ struct DiscoveredBackendTests {
             let metrics = try await node.admin("/metrics").text
             #expect(metrics.contains("apus_backend_up{pool=\"main\",backend=\"app:\(pair.port)\"} 0"))
             hosts.set(text)
-            try until(text.contains("127.0.0.2") ? ["one", "two"] : ["one"], answer: node, isServed: false)
+            try until(text.contains("127.0.0.2") ? ["one", "two"] : ["one"], response: node, isServed: false)
         }
     }
 
     @Test("an override of an entry applies to all its addresses, including later ones")
-    func decisions() async throws {
+    func overrides() async throws {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 app\n127.0.0.3 app\n")
         let backends = "[\"app:\(pair.port)\", {address: \"spare:\(pair.port)\"}]"
         try await serveFound(backends, hosts: hosts, stopping: pair) { node async throws in
-            let answer = try await node.put("/v1/pools/main/backends/app:\(pair.port)", #"{"drain": true}"#)
-            #expect(answer.status == 200)
-            #expect(answer.text.contains(#""name":"app:\#(pair.port)""#))
+            let response = try await node.put("/v1/pools/main/backends/app:\(pair.port)", #"{"drain": true}"#)
+            #expect(response.status == 200)
+            #expect(response.text.contains(#""name":"app:\#(pair.port)""#))
             hosts.set("127.0.0.1 app\n127.0.0.4 app\n127.0.0.2 spare\n")
             try await node.until("apus_source_entries{pool=\"main\",kind=\"host\",name=\"spare\"}", is: 1)
             for host in ["127.0.0.1", "127.0.0.4"] {
@@ -118,7 +118,7 @@ struct DiscoveredBackendTests {
                 try await node.until("apus_backend_up\(labels)", is: 0)
             }
             // The pool has no other backend until this one is applied, shortly after it resolves.
-            try until(["two"], answer: node, isServed: false)
+            try until(["two"], response: node, isServed: false)
         }
     }
 
@@ -127,9 +127,9 @@ struct DiscoveredBackendTests {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 a\n127.0.0.2 b\nSRV _http._tcp.app 10 1 \(pair.port) a\n")
         try await serveFound("{srv: _http._tcp.app}", hosts: hosts, stopping: pair) { node async throws in
-            try until(["one"], answer: node)
+            try until(["one"], response: node)
             hosts.set("127.0.0.1 a\n127.0.0.2 b\nSRV _http._tcp.app 10 1 \(pair.port) b\n")
-            try until(["two"], answer: node)
+            try until(["two"], response: node)
         }
     }
 
@@ -144,14 +144,14 @@ struct DiscoveredBackendTests {
             _ = try directory.write("list", "- \(pair.one.address)\n")
             let source = "{pool=\"main\",kind=\"file\",name=\"\(directory.path)/list\"}"
             try await node.until("apus_backend_up{pool=\"main\",backend=\"\(pair.one.address)\"}", is: 1)
-            try until(["one"], answer: node)
+            try until(["one"], response: node)
             _ = try directory.write("list", #"[{"targets": ["127.0.0."#)
             try await node.until("apus_source_current\(source)", is: 0)
-            try until(["one"], answer: node)
+            try until(["one"], response: node)
             let report = try await node.admin("/v1/pools").text
             #expect(report.contains(#""error":"\#(directory.path)/list:1:15: error: not valid YAML"#), "got \(report)")
             _ = try directory.write("list", #"[{"targets": ["\#(pair.two.address)"], "labels": {}}]"#)
-            try until(["two"], answer: node)
+            try until(["two"], response: node)
         }
     }
 

@@ -48,7 +48,7 @@ struct HostNameTests {
 
     @Test("the next address is tried in time if the first never responds")
     func silence() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let dead = try DeadAddress(silent: "127.0.0.2", port: backend.port)
         defer { withExtendedLifetime(dead) {} }
         try await serveNamed(backend.port, pool: ", timeouts: {connect: 1s}", stopping: [backend]) {
@@ -63,9 +63,9 @@ struct HostNameTests {
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
         defer { withExtendedLifetime(dead) {} }
         try await serveNamed(backend.port, stopping: [backend]) { node async throws in
-            let answer = try node.get()
-            #expect(answer.status == 502)
-            #expect(answer["proxy-status"] == "test-node; error=connection_refused")
+            let response = try node.get()
+            #expect(response.status == 502)
+            #expect(response["proxy-status"] == "test-node; error=connection_refused")
         }
     }
 
@@ -96,7 +96,7 @@ struct HostNameTests {
 
     @Test("all requests waiting for one HTTP/2 connection move to the next address")
     func streams() async throws {
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() { try frames.begin([":status": "204"], stream: stream) }
         }
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
@@ -110,7 +110,7 @@ struct HostNameTests {
 
     @Test("TCP listeners try the next address", arguments: [false, true])
     func connections(isSilent: Bool) async throws {
-        let backend = try Backend.talking("good")
+        let backend = try Backend.lineEcho("good")
         let dead =
             isSilent
             ? try DeadAddress(silent: "127.0.0.2", port: backend.port)
@@ -146,7 +146,7 @@ struct HostNameTests {
 
     @Test("mirrored requests try the next address")
     func mirrors() async throws {
-        let (main, shadow) = (try Backend.answering(), try Backend.answering())
+        let (main, shadow) = (try Backend.responding(), try Backend.responding())
         let dead = try DeadAddress("127.0.0.2", port: shadow.port)
         defer { withExtendedLifetime(dead) {} }
         let yaml = """

@@ -16,7 +16,7 @@ import Testing
     private func backends(_ sections: String) throws -> [String] {
         let containers = try FakeContainerSource(["a": "pools: {app: {backends: ['10.1.0.1:80']}}"])
         let file = try configuration(Self.file + sections + "\nnode: {host: lb-1}")
-        return MergedConfiguration(file, containers.now).whole.pools.flatMap(\.backends).map(\.name)
+        return MergedConfiguration(file, containers.now).effective.pools.flatMap(\.backends).map(\.name)
     }
 
     @Test("containers with the same address on different hosts get distinct names")
@@ -33,10 +33,10 @@ import Testing
         ])
         let file = try configuration(Self.file + "docker: {listener: web}")
         let joined = MergedConfiguration(file, containers.now)
-        #expect(joined.whole.listeners[0].routeGroups.joined().count == 2)
+        #expect(joined.effective.listeners[0].routeGroups.joined().count == 2)
         let other = try configuration(Self.file + "docker: {socket: /other.sock, listener: web}")
-        #expect(joined.with(other).whole == other)
-        #expect(joined.with(other).with(file).whole == joined.whole)
+        #expect(joined.with(other).effective == other)
+        #expect(joined.with(other).with(file).effective == joined.effective)
     }
 
     @Test("an engine failure is a warning, and its last containers are kept")
@@ -47,7 +47,7 @@ import Testing
         let file = try configuration(Self.file + "docker: {listener: web}")
         containers.fail("gives no answer")
         let joined = MergedConfiguration(file, containers.now)
-        #expect(joined.whole.listeners[0].routeGroups.joined().count == 2)
-        #expect(joined.faults.map(\.description) == ["docker: warning: gives no answer"])
+        #expect(joined.effective.listeners[0].routeGroups.joined().count == 2)
+        #expect(joined.sourceErrors.map(\.description) == ["docker: warning: gives no answer"])
     }
 }

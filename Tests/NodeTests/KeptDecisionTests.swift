@@ -9,11 +9,11 @@ struct OverridePersistenceTests {
         "the response waits until the override is on disk, and reports a write failure",
         arguments: ["", "\ncluster: {address: \"127.0.0.1:0\", insecure: true}"]
     )
-    func answer(cluster: String) async throws {
+    func responseWaitsForDisk(cluster: String) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         for folder in [directory.path, "\(directory.path)/missing"] {
-            let backend = try Backend.answering()
+            let backend = try Backend.responding()
             let yaml = """
                 listeners:
                   web: {address: "127.0.0.1:0", pool: main}
@@ -23,11 +23,11 @@ struct OverridePersistenceTests {
                 """
             try await serve(yaml: yaml, stopping: [backend]) { node in
                 try await node.untilReady()
-                let answer = try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#)
-                #expect(answer.status == 200)
+                let response = try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#)
+                #expect(response.status == 200)
                 let reason = #""not_kept":"\#(folder)/overrides-one.txt: open: No such file or directory""#
-                #expect(answer.text.contains(reason) == (folder != directory.path))
-                #expect(answer.text.contains("not_kept") == (folder != directory.path))
+                #expect(response.text.contains(reason) == (folder != directory.path))
+                #expect(response.text.contains("not_kept") == (folder != directory.path))
             }
         }
         let file = try String(contentsOfFile: "\(directory.path)/overrides-one.txt", encoding: .utf8)

@@ -19,7 +19,7 @@ struct RuntimeBackendListTests {
     }
 
     /// Sends requests until only these backends respond.
-    private func until(_ wanted: [Backend], answer node: RunningNode, of all: [Backend]) throws {
+    private func until(_ wanted: [Backend], response node: RunningNode, of all: [Backend]) throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
             let before = all.map(\.requests.count)
@@ -50,7 +50,7 @@ struct RuntimeBackendListTests {
     func add() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         let list = "[\"\(backends[0].address)\"]"
         try await serveListed(list, stopping: backends, in: directory) { node, _ async throws in
             let body = #"{"address": "\#(backends[1].address)", "weight": 3}"#
@@ -72,19 +72,19 @@ struct RuntimeBackendListTests {
     func remove() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         let list = "[\"\(backends[0].address)\", {name: b1, address: \"\(backends[1].address)\"}]"
         try await serveListed(list, stopping: backends, in: directory) { node, yaml async throws in
             #expect(try await node.command("DELETE", "\(Self.list)/b1", "").text.contains(#""change":"removed""#))
             #expect(try counts(backends, of: 10, at: node) == [10, 0])
             try await node.reload(yaml)
             #expect(try counts(backends, of: 10, at: node) == [10, 0])
-            let refusal = try await node.command(
+            let rejection = try await node.command(
                 "POST",
                 Self.list,
                 #"{"address": "\#(backends[1].address)", "weight": 3}"#
             )
-            #expect(refusal.status == 409 && refusal.text.contains("use apus weight"))
+            #expect(rejection.status == 409 && rejection.text.contains("use apus weight"))
             let back = try await node.command("POST", Self.list, #"{"address": "\#(backends[1].address)"}"#)
             #expect(back.status == 200 && !back.text.contains("addition"))
             #expect(try counts(backends, of: 10, at: node) == [5, 5])
@@ -95,20 +95,20 @@ struct RuntimeBackendListTests {
     func wrong() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serveListed("[\"\(backend.address)\"]", stopping: [backend], in: directory) { node, _ async throws in
-            func answer(_ method: String, _ path: String, _ body: String) async throws -> String {
-                let answer = try await node.command(method, path, body)
-                return "\(answer.status) \(answer.text)"
+            func response(_ method: String, _ path: String, _ body: String) async throws -> String {
+                let response = try await node.command(method, path, body)
+                return "\(response.status) \(response.text)"
             }
-            let unknown = try await answer("POST", "/v1/pools/none/backends", #"{"address": "10.0.0.1:80"}"#)
+            let unknown = try await response("POST", "/v1/pools/none/backends", #"{"address": "10.0.0.1:80"}"#)
             #expect(unknown.hasPrefix("404 ") && unknown.contains("no pool is named none; apus pools lists them"))
-            let bad = try await answer("POST", Self.list, #"{"address": "10.0.0.1"}"#)
+            let bad = try await response("POST", Self.list, #"{"address": "10.0.0.1"}"#)
             #expect(bad.hasPrefix("400 ") && bad.contains("a host and a port are needed, such as 10.0.1.10:8000"))
-            let missing = try await answer("DELETE", "\(Self.list)/10.0.0.1:80", "")
+            let missing = try await response("DELETE", "\(Self.list)/10.0.0.1:80", "")
             #expect(missing.hasPrefix("404 ") && missing.contains("pool main has no backend 10.0.0.1:80"))
-            _ = try await answer("POST", Self.list, #"{"address": "10.0.0.1:80", "weight": 0}"#)
-            let pause = try await answer("DELETE", "\(Self.list)/10.0.0.1:80", #"{"expires": "1h"}"#)
+            _ = try await response("POST", Self.list, #"{"address": "10.0.0.1:80", "weight": 0}"#)
+            let pause = try await response("DELETE", "\(Self.list)/10.0.0.1:80", #"{"expires": "1h"}"#)
             #expect(pause.hasPrefix("409 ") && pause.contains("use apus drain --expires"))
         }
     }
@@ -117,7 +117,7 @@ struct RuntimeBackendListTests {
     func keep() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         let list = "[\"\(backends[0].address)\"]"
         try await serveListed(list, in: directory) { node, _ async throws in
             let body = #"{"address": "\#(backends[1].address)"}"#
@@ -131,22 +131,22 @@ struct RuntimeBackendListTests {
 
     @Test("a change applies on all nodes, including from a new member's first request")
     func cluster() async throws {
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         let pools = "pools: {main: {backends: [\"\(backends[0].address)\"]}}"
         try await withCluster(pools: pools, stopping: backends) { cluster in
             let one = try await cluster.start("one", hasSocket: true)
             let two = try await cluster.start("two", hasSocket: true)
-            try await one.untilLiving("one", "two")
+            try await one.untilAlive("one", "two")
             let body = #"{"address": "\#(backends[1].address)"}"#
             // The command is forbidden over TCP without a token.
             #expect(try await two.command("POST", Self.list, body).status == 403)
             let added = try await two.command("POST", Self.list, body, over: cluster.adminSocket(of: "two"))
             #expect(added.status == 200)
-            try until(backends, answer: one, of: backends)
+            try until(backends, response: one, of: backends)
             let socket = cluster.adminSocket(of: "one")
-            let answer = try await one.command("DELETE", path(of: backends[0]), "", over: socket)
-            #expect(answer.status == 200)
-            try until([backends[1]], answer: two, of: backends)
+            let response = try await one.command("DELETE", path(of: backends[0]), "", over: socket)
+            #expect(response.status == 200)
+            try until([backends[1]], response: two, of: backends)
             let three = try await cluster.start("three")
             #expect(try counts(backends, of: 10, at: three) == [0, 10])
         }
@@ -154,8 +154,8 @@ struct RuntimeBackendListTests {
 
     @Test("a node whose name servers are down uses the other members' results")
     func names() async throws {
-        let one = try Backend.answering()
-        let two = try Backend.answering(at: .ip("127.0.0.2", port: one.port))
+        let one = try Backend.responding()
+        let two = try Backend.responding(at: .ip("127.0.0.2", port: one.port))
         let pools = """
             pools: {main: {backends: ["app:\(one.port)"]}}
             resolver: {interval: {min: 100ms}}
@@ -163,14 +163,14 @@ struct RuntimeBackendListTests {
         try await withCluster(pools: pools, stopping: [one, two]) { cluster in
             let hosts = HostsFile(text: "127.0.0.1 app\n")
             let first = try await cluster.start("one", hosts: hosts)
-            let second = try await cluster.start("two", hosts: HostsFile(text: "SILENT\n"), isAwaited: false)
-            try await first.untilLiving("one", "two")
+            let second = try await cluster.start("two", hosts: HostsFile(text: "SILENT\n"), waitsUntilReady: false)
+            try await first.untilAlive("one", "two")
             let source = "{pool=\"main\",kind=\"host\",name=\"app\"}"
             try await second.until("apus_source_entries\(source)", is: 1)
-            try until([one], answer: second, of: [one, two])
+            try until([one], response: second, of: [one, two])
             #expect(try await second.metric("apus_source_current\(source)") == 0)
             hosts.set("127.0.0.2 app\n")
-            try until([two], answer: second, of: [one, two])
+            try until([two], response: second, of: [one, two])
         }
     }
 }

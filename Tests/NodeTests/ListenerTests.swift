@@ -17,7 +17,7 @@ struct FixedReplyServerTests {
 
     @Test("listeners on IPv4, IPv6 and all addresses", arguments: ["127.0.0.1", "[::1]", "0.0.0.0", "[::]"])
     func addresses(host: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(yaml: yaml(listener: "\(host):0", backend: backend.address), stopping: [backend]) { node in
             guard case .ip(_, let port) = node.endpoint else { throw WireError.malformed("no port") }
             #expect(port > 0)
@@ -35,7 +35,7 @@ struct FixedReplyServerTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let path = "\(directory.path)/web.sock"
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         // Left by a process that is gone.
         close(try TestSocket.bind(.unix(path)))
         try await serve(yaml: yaml(listener: "unix:\(path)", backend: backend.address), stopping: [backend]) { node in
@@ -43,7 +43,7 @@ struct FixedReplyServerTests {
             let client = try node.client()
             #expect(try client.get().status == 200)
             client.close()
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
             #expect(access(path, F_OK) != 0)
         }
@@ -59,7 +59,7 @@ struct FixedReplyServerTests {
             case "unix": .unix("\(directory.path)/backend.sock")
             default: .ip("127.0.0.1", port: 0)
             }
-        let backend = try Backend.answering(at: endpoint)
+        let backend = try Backend.responding(at: endpoint)
         let address = kind == "name" ? "localhost:\(backend.port)" : backend.address
         try await serve(yaml: yaml(backend: address), stopping: [backend]) { (node: RunningNode) async throws in
             for _ in 0..<3 { #expect(try node.get().status == 200) }
@@ -71,14 +71,14 @@ struct FixedReplyServerTests {
     @Test("a missing Unix socket backend results in 502")
     func missingUnixBackend() async throws {
         try await serve(yaml: yaml(backend: "unix:/nonexistent/socket")) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
+            let response = try node.get()
+            #expect(response.status == 502)
         }
     }
 
     @Test("two listeners have separate routes and limits")
     func twoListeners() async throws {
-        let (first, second) = (try Backend.answering(RawResponse.ok("1")), try Backend.answering(RawResponse.ok("2")))
+        let (first, second) = (try Backend.responding(RawResponse.ok("1")), try Backend.responding(RawResponse.ok("2")))
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", pool: one}
@@ -102,7 +102,7 @@ struct FixedReplyServerTests {
 
     @Test("an address that is in use is an error that names it")
     func addressInUse() async throws {
-        let taken = try Backend.answering()
+        let taken = try Backend.responding()
         defer { taken.stop() }
         let yaml = yaml(listener: taken.address, backend: "127.0.0.1:9")
         let error = await #expect(throws: StartFailure.self) {
@@ -115,7 +115,7 @@ struct FixedReplyServerTests {
     func closedAfterFailure() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let taken = try Backend.answering()
+        let taken = try Backend.responding()
         defer { taken.stop() }
         let path = "\(directory.path)/first.sock"
         let yaml = """

@@ -68,7 +68,7 @@ struct LoggedInConnectionTests {
 
     @Test("a preemptive login also pins its connection, and others stay shared")
     func unasked() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let clients = try (0..<3).map { _ in try node.client() }
             #expect(try clients[0].get().status == 200)
@@ -81,7 +81,7 @@ struct LoggedInConnectionTests {
     @Test("per-request authentication schemes leave connections shared")
     func otherSchemes() async throws {
         let offer = "WWW-Authenticate: Basic realm=\"a\""
-        let backend = try Backend.answering(RawResponse.status("401 Unauthorized", "", offer))
+        let backend = try Backend.responding(RawResponse.status("401 Unauthorized", "", offer))
         try await serve(backend) { node in
             let clients = try (0..<2).map { _ in try node.client() }
             for client in clients + clients {
@@ -126,7 +126,7 @@ struct LoggedInConnectionTests {
 
     @Test("clients multiplexed by a trusted proxy get separate upstream connections")
     func severalClients() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.0/8]") { node in
             let proxy = try node.client()
             let login = "Authorization: Negotiate YII="

@@ -6,7 +6,7 @@ import Testing
 @Suite("Many pools") struct ManyPoolsTests {
     @Test("each pool has separate counters, summed over the event loops")
     func counts() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
 
             node: {threads: 2, state_directory: /nonexistent}

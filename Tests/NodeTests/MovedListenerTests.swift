@@ -16,7 +16,7 @@ struct MovedListenerTests {
 
     @Test("a listener moves to all addresses and back, and its connections stay", arguments: ["0.0.0.0", "[::]"])
     func moves(wide: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(yaml: yaml("127.0.0.1:0", backend: backend), stopping: [backend]) { node in
             let port = node.port
             let first = try node.client()

@@ -3,7 +3,7 @@ import Testing
 @testable import Node
 
 @Suite struct StatisticsSamplerTests {
-    @Test func numbers_that_cost_much_are_read_less_often() {
+    @Test func expensiveStatisticsAreSampledLessOften() {
         let costs: [Duration] = [.zero, .milliseconds(10), .milliseconds(150), .seconds(9)]
         let ages: [Duration] = [.milliseconds(900), .milliseconds(900), .seconds(3), .seconds(5)]
         #expect(costs.map { StatisticsSampler.ageMax(cost: $0) } == ages)

@@ -19,7 +19,7 @@ struct OperatorTests {
 
     @Test("a drained backend gets no new requests until it is undrained")
     func drain() async throws {
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
             #expect(try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#).status == 200)
             #expect(try await node.admin("/v1/pools").text.contains(#""state":"draining""#))
@@ -39,7 +39,7 @@ struct OperatorTests {
         let gate = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
@@ -57,7 +57,7 @@ struct OperatorTests {
 
     @Test("a weight override applies until it is reset")
     func weight() async throws {
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
             #expect(try await node.put("/v1/pools/main/backends/b0", #"{"weight": 3}"#).status == 200)
             _ = try node.get()
@@ -75,10 +75,10 @@ struct OperatorTests {
 
     @Test("an override expires automatically")
     func expiry() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
-            let answer = try await node.put("/v1/pools/main/backends/b0", #"{"drain": true, "expires": "1s"}"#)
-            #expect(answer.status == 200)
+            let response = try await node.put("/v1/pools/main/backends/b0", #"{"drain": true, "expires": "1s"}"#)
+            #expect(response.status == 200)
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             while try node.get().status == 503, .now < deadline { await Task.yield() }
             #expect(try node.get().status == 200)
@@ -87,7 +87,7 @@ struct OperatorTests {
 
     @Test("an unknown pool or backend gets 404", arguments: ["/v1/pools/none/backends/b0", "/v1/pools/main/backends/none"])
     func missing(path: String) async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await serve(yaml: yaml(backends), stopping: backends) { (node: RunningNode) async throws in
             #expect(try await node.put(path, #"{"drain": true}"#).status == 404)
         }
@@ -95,7 +95,7 @@ struct OperatorTests {
 
     @Test("a drained node is unready but keeps serving")
     func nodeDrain() async throws {
-        let backends = [try Backend.answering()]
+        let backends = [try Backend.responding()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
             try await node.untilReady()
             #expect(try await node.put("/v1/node", #"{"drain": true}"#).status == 200)

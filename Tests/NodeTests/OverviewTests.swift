@@ -49,26 +49,26 @@ struct ClusterOverviewTests {
         while true {
             for node in nodes { #expect(try node.get().status == 200) }
             let text = try await node.admin("/v1/cluster\(query)").text
-            let answer = try decoder.decode(OverviewBody.self, from: Data(text.utf8))
-            if isWanted(answer) { return answer }
+            let response = try decoder.decode(OverviewBody.self, from: Data(text.utf8))
+            if isWanted(response) { return response }
             if ContinuousClock.now > deadline { throw WireError.hang("waiting for numbers: \(text)") }
         }
     }
 
     @Test("traffic is summed over all nodes, or limited to the requested member")
     func sum() async throws {
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         let pools = """
             pools:
               main: {backends: ["\(backends[0].address)", "\(backends[1].address)"]}
             """
         try await withCluster(pools: pools, stopping: backends) { cluster in
             let nodes = [try await cluster.start("one"), try await cluster.start("two")]
-            for node in nodes { try await node.untilLiving("one", "two") }
+            for node in nodes { try await node.untilAlive("one", "two") }
             // Only the second node has traffic, so the first must get it from the second's report.
-            let seen = try await ask(nodes[0], "", with: [nodes[1]]) { answer in
-                answer.silent.isEmpty
-                    && answer.pools[0].backends?.allSatisfy { $0.traffic.requestsPerSecond > 0 } == true
+            let seen = try await ask(nodes[0], "", with: [nodes[1]]) { response in
+                response.silent.isEmpty
+                    && response.pools[0].backends?.allSatisfy { $0.traffic.requestsPerSecond > 0 } == true
             }
             #expect(seen.traffic.requestsPerSecond > 0 && seen.traffic.p99Seconds != nil)
             #expect(seen.pools[0].backends?.map(\.state) == ["up", "up"])

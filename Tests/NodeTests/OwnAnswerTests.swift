@@ -8,7 +8,7 @@ import Testing
 struct LocalResponseStatusTests {
     /// Checks the headers common to all local responses.
     static func expect(
-        _ answer: Message,
+        _ response: Message,
         _ status: Int,
         _ error: String,
         closes: Bool = false,
@@ -16,7 +16,7 @@ struct LocalResponseStatusTests {
         _ location: SourceLocation = #_sourceLocation
     ) {
         #expect(
-            answer.faults(asOwn: status, error, closes: closes, hasBody: hasBody) == [],
+            response.mismatches(asLocal: status, error, closes: closes, hasBody: hasBody) == [],
             sourceLocation: location
         )
     }
@@ -32,7 +32,7 @@ struct LocalResponseStatusTests {
         ]
     )
     func malformed(request: String) async throws {
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             let client = try node.client()
             Self.expect(try client.exchange(request), 400, "http_request_error", closes: true)
             #expect(try client.hasEnded())
@@ -41,7 +41,7 @@ struct LocalResponseStatusTests {
 
     @Test("an unrouted request gets 404 and the connection stays open", arguments: ["GET", "HEAD"])
     func noRoute(method: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web:
@@ -52,15 +52,15 @@ struct LocalResponseStatusTests {
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
-            let answer = try client.exchange("\(method) /other HTTP/1.1\r\nHost: a\r\n\r\n")
-            Self.expect(answer, 404, "destination_not_found", hasBody: method == "GET")
+            let response = try client.exchange("\(method) /other HTTP/1.1\r\nHost: a\r\n\r\n")
+            Self.expect(response, 404, "destination_not_found", hasBody: method == "GET")
             #expect(try client.get("/only").status == 200)
         }
     }
 
     @Test("an incomplete head times out with 408")
     func slowHead() async throws {
-        try await serve(.answering(), listener: "timeouts: {head: 100ms}") { node in
+        try await serve(.responding(), listener: "timeouts: {head: 100ms}") { node in
             let client = try node.client()
             Self.expect(try client.exchange("GET / HTTP/1.1\r\nHost:"), 408, "http_request_error", closes: true)
             #expect(try client.hasEnded())
@@ -69,16 +69,16 @@ struct LocalResponseStatusTests {
 
     @Test("trickled bytes do not extend the head timeout")
     func trickledHead() async throws {
-        try await serve(.answering(), listener: "timeouts: {head: 200ms}") { node in
+        try await serve(.responding(), listener: "timeouts: {head: 200ms}") { node in
             let client = try node.client()
             let isAnswered = Monitor(false)
             startThread {
                 try? client.send("GET / HTTP/1.1\r\nHost: a\r\nX: ")
                 while !isAnswered.now, (try? client.send("a")) != nil { usleep(1_000) }
             }
-            let answer = try client.response()
+            let response = try client.response()
             isAnswered.update { $0 = true }
-            Self.expect(answer, 408, "http_request_error", closes: true)
+            Self.expect(response, 408, "http_request_error", closes: true)
         }
     }
 
@@ -99,7 +99,7 @@ struct LocalResponseStatusTests {
 
     @Test("an oversized Content-Length gets 413 without reaching a backend")
     func announcedTooLarge() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, listener: "limits: {body_size: 10B}") { node in
             let client = try node.client()
             try client.send(Request.with("POST", body: "01234567890"))
@@ -112,7 +112,7 @@ struct LocalResponseStatusTests {
 
     @Test("an oversized chunked body gets 413")
     func chunkedTooLarge() async throws {
-        try await serve(.answering(), listener: "limits: {body_size: 10B}") { node in
+        try await serve(.responding(), listener: "limits: {body_size: 10B}") { node in
             let client = try node.client()
             try client.send(
                 "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n6\r\nabcdef\r\n5\r\nghijk\r\n"
@@ -124,7 +124,7 @@ struct LocalResponseStatusTests {
 
     @Test("too many or too large headers get 431, and a long target gets 414")
     func headTooLarge() async throws {
-        try await serve(.answering(), listener: "limits: {header_size: 1KiB, header_fields: 5}") { node in
+        try await serve(.responding(), listener: "limits: {header_size: 1KiB, header_fields: 5}") { node in
             let long = try node.exchange(Request.get("/", "X: \(String(repeating: "x", count: 1_024))"))
             Self.expect(long, 431, "http_request_error", closes: true)
             let endless = try node.client()
@@ -145,16 +145,16 @@ struct LocalResponseStatusTests {
         ]
     )
     func notImplemented(request: String) async throws {
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             Self.expect(try node.exchange(request), 501, "http_request_error", closes: true)
         }
     }
 
     @Test("another major HTTP version gets 505", arguments: ["HTTP/2.0", "HTTP/0.9", "HTTP/3.1"])
     func otherVersion(version: String) async throws {
-        try await serve(.answering()) { node in
-            let answer = try node.exchange("GET / \(version)\r\nHost: a\r\n\r\n")
-            Self.expect(answer, 505, "http_request_error", closes: true)
+        try await serve(.responding()) { node in
+            let response = try node.exchange("GET / \(version)\r\nHost: a\r\n\r\n")
+            Self.expect(response, 505, "http_request_error", closes: true)
         }
     }
 }

@@ -51,7 +51,7 @@ struct PoolHealthTests {
                 if request.target == "/health" {
                     try connection.send(status.now == 200 ? RawResponse.ok() : RawResponse.status("\(status.now) No"))
                 } else {
-                    try gate.pass()
+                    try gate.wait()
                     try connection.send(RawResponse.ok("late"))
                 }
             }
@@ -127,7 +127,7 @@ struct PoolHealthTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/health" { try gate.pass() }
+                if request.target == "/health" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }

@@ -27,7 +27,7 @@ struct ReleasedStateTests {
         for file in ["overrides-Lone_node.1.txt", "sticky.key", "cluster.key"] {
             _ = try directory.write(file, release.text(of: "kept/\(file)"))
         }
-        let backends = try ["one", "two"].map { (name: $0, backend: try Backend.answering(RawResponse.ok($0))) }
+        let backends = try ["one", "two"].map { (name: $0, backend: try Backend.responding(RawResponse.ok($0))) }
         let list = backends.map { "{name: \($0.name), address: \"\($0.backend.address)\"}" }
         let yaml = try release.text(of: "kept/apus.yaml")
             .replacing("$backends", with: "[\(list.joined(separator: ", "))]")
@@ -44,8 +44,8 @@ struct ReleasedStateTests {
                 let (pool, backend, cookie) = (words[0], words[1], words[3])
                 // The recorded one-year cookie will eventually expire.
                 if pool != "cart" {
-                    let answer = try node.client().get("/\(pool)", "Cookie: \(cookie.prefix { $0 != ";" })")
-                    #expect(answer.text == backend && answer["set-cookie"] == nil, "\(line)")
+                    let response = try node.client().get("/\(pool)", "Cookie: \(cookie.prefix { $0 != ";" })")
+                    #expect(response.text == backend && response["set-cookie"] == nil, "\(line)")
                 }
                 guard pool != "app" else { continue }
                 let new = try #require(try node.get("/\(pool)")["set-cookie"])
@@ -55,7 +55,7 @@ struct ReleasedStateTests {
     }
 
     @Test("persisted overrides still apply", arguments: Release.allCases)
-    func decisions(release: Release) async throws {
+    func overrides(release: Release) async throws {
         try await succeed(release) { node in
             let text = try await node.admin("/v1/pools").text
             let pools = try JSONDecoder().decode(Pools.self, from: Data(text.utf8)).pools

@@ -20,7 +20,7 @@ struct ConfigurationReloaderTests {
 
     @Test("connections stay open, and their next request uses the new configuration")
     func connectionsStay() async throws {
-        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
+        let (old, new) = (try Backend.responding(RawResponse.ok("old")), try Backend.responding(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             let client = try node.client()
             #expect(try client.get().text == "old")
@@ -32,21 +32,21 @@ struct ConfigurationReloaderTests {
 
     @Test("the file is read off the event loops, however the reload is triggered")
     func reading() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
-            #expect(node.hasReadAside.now == nil)
-            await node.reloadAsItIs()
-            #expect(node.hasReadAside.now == true)
-            node.hasReadAside.update { $0 = nil }
-            let answer = try await node.postReload()
-            #expect(answer.status == 200)
-            #expect(node.hasReadAside.now == true)
+            #expect(node.didReadOnBlockingThread.now == nil)
+            await node.reloadUnchanged()
+            #expect(node.didReadOnBlockingThread.now == true)
+            node.didReadOnBlockingThread.update { $0 = nil }
+            let response = try await node.postReload()
+            #expect(response.status == 200)
+            #expect(node.didReadOnBlockingThread.now == true)
         }
     }
 
     @Test("if a listener changes protocol, its connections close after their next response")
     func otherProtocol() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
             let client = try node.client()
             #expect(try client.get().status == 200)
@@ -63,11 +63,11 @@ struct ConfigurationReloaderTests {
         let gate = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
-        let other = try Backend.answering(RawResponse.ok("other"))
+        let other = try Backend.responding(RawResponse.ok("other"))
         try await serve(yaml: yaml([slow.address]), stopping: [slow, other]) { node in
             let client = try node.client()
             try client.send(Request.get("/"))
@@ -85,11 +85,11 @@ struct ConfigurationReloaderTests {
         let gate = ThreadLatch()
         let full = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
-        let room = try Backend.answering(RawResponse.ok("room"))
+        let room = try Backend.responding(RawResponse.ok("room"))
         func limited(_ more: String) -> String {
             """
             listeners:
@@ -118,7 +118,7 @@ struct ConfigurationReloaderTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -138,7 +138,7 @@ struct ConfigurationReloaderTests {
 
     @Test("a removed listener's connections get one more response from their original pools")
     func removedListener() async throws {
-        let (first, second) = (try Backend.answering(RawResponse.ok("first")), try Backend.answering(RawResponse.ok("second")))
+        let (first, second) = (try Backend.responding(RawResponse.ok("first")), try Backend.responding(RawResponse.ok("second")))
         let before = """
             listeners:
               web: {address: "127.0.0.1:0", pool: alpha}
@@ -162,8 +162,8 @@ struct ConfigurationReloaderTests {
             try await node.reload(after)
             try await node.reload(after)
             for (client, (path, text)) in zip(clients, [("/kept", "first"), ("/x", "second"), ("/x", "second")]) {
-                let answer = try client.get(path)
-                #expect(answer.text == text && answer["connection"] == "close")
+                let response = try client.get(path)
+                #expect(response.text == text && response["connection"] == "close")
                 #expect(try client.hasEnded())
             }
             #expect(try node.get().text == "first")
@@ -172,7 +172,7 @@ struct ConfigurationReloaderTests {
 
     @Test("a backend that stays keeps its health, and is used without a new check")
     func healthStays() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let check = "health_check: {path: /health, interval: 30s}"
         try await serve(yaml: yaml([backend.address], pool: check), stopping: [backend]) { node in
             try await node.untilReady()
@@ -184,7 +184,7 @@ struct ConfigurationReloaderTests {
 
     @Test("listeners can be added and removed")
     func listeners() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
             try await node.reload(yaml([backend.address], listener: "more: {address: \"127.0.0.1:0\", pool: main}"))
             let more = node.endpoint("more")
@@ -198,7 +198,7 @@ struct ConfigurationReloaderTests {
 
     @Test("a failed reload changes nothing")
     func wholeOrNotAtAll() async throws {
-        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
+        let (old, new) = (try Backend.responding(RawResponse.ok("old")), try Backend.responding(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try await node.reload(nil)
             #expect(try node.get().text == "old")
@@ -218,7 +218,7 @@ struct ConfigurationReloaderTests {
 
     @Test("the admin API reloads like SIGHUP and returns the errors")
     func overAdmin() async throws {
-        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
+        let (old, new) = (try Backend.responding(RawResponse.ok("old")), try Backend.responding(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try node.setFile(nil)
             let bad = try await node.postReload()
@@ -247,7 +247,7 @@ struct ConfigurationReloaderTests {
 
     @Test("concurrent reloads are serialized")
     func severalAtATime() async throws {
-        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
+        let (old, new) = (try Backend.responding(RawResponse.ok("old")), try Backend.responding(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try node.setFile(yaml([new.address]))
             try await withThrowingTaskGroup(of: Int.self) { group in
@@ -263,7 +263,7 @@ struct ConfigurationReloaderTests {
         let gate = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
@@ -271,12 +271,12 @@ struct ConfigurationReloaderTests {
             let client = try node.client()
             try client.send(Request.get("/"))
             while slow.requests.isEmpty { await Task.yield() }
-            let end = Task { await node.beginEnd() }
+            let end = Task { await node.beginShutdown() }
             while try await node.admin("/readyz").status == 200 { await Task.yield() }
             try node.setFile(yaml([slow.address]))
-            let answer = try await node.postReload()
-            #expect(answer.status == 503)
-            #expect(answer.text.contains("the node is shutting down"))
+            let response = try await node.postReload()
+            #expect(response.status == 503)
+            #expect(response.text.contains("the node is shutting down"))
             gate.open()
             #expect(try client.response().text == "late")
             await end.value
@@ -285,7 +285,7 @@ struct ConfigurationReloaderTests {
 
     @Test("counters survive a reload")
     func countersGoOn() async throws {
-        let (kept, new) = (try Backend.answering(), try Backend.answering())
+        let (kept, new) = (try Backend.responding(), try Backend.responding())
         try await serve(yaml: yaml([kept.address]), stopping: [kept, new]) { node in
             for _ in 0..<5 { _ = try node.get() }
             try await node.reload(yaml([new.address, kept.address]))

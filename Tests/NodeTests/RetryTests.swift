@@ -35,11 +35,11 @@ struct RetryTests {
             let client = try node.client()
             #expect(try client.get().text == "0 ")
             let body = method == "PUT" ? "small body" : ""
-            let answer = try client.exchange(
+            let response = try client.exchange(
                 "\(method) /again HTTP/1.1\r\nHost: a\r\nX: 1\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"
             )
-            #expect(answer.status == 200)
-            if method != "HEAD" { #expect(answer.text == "1 \(body)") }
+            #expect(response.status == 200)
+            if method != "HEAD" { #expect(response.text == "1 \(body)") }
             let attempts = backend.record.now.requests.filter { $0.message.target == "/again" }
             #expect(attempts.map(\.connection) == [0, 1])
             #expect(attempts.allSatisfy { $0.message.text == body && $0.message["x"] == "1" })
@@ -50,13 +50,13 @@ struct RetryTests {
     @Test("a POST on a stale pooled connection gets 502 and is sent only once", arguments: [true, false])
     func notIdempotent(resets: Bool) async throws {
         let backend = try Self.stale(resets: resets)
-        let other = try Backend.answering()
+        let other = try Backend.responding()
         defer { other.stop() }
         try await serve(backend) { node in
             let client = try node.client()
             #expect(try client.get().status == 200)
-            let answer = try client.exchange(Request.with("POST", "/once", body: "x"))
-            LocalResponseStatusTests.expect(answer, 502, "connection_terminated")
+            let response = try client.exchange(Request.with("POST", "/once", body: "x"))
+            LocalResponseStatusTests.expect(response, 502, "connection_terminated")
             #expect(backend.record.now.requests.count { $0.message.target == "/once" } == 1)
             #expect(backend.record.now.connections == 1)
         }
@@ -67,8 +67,8 @@ struct RetryTests {
         let backends = try (0..<3).map { _ in try Backend { connection in _ = try connection.request() } }
         try await serve(backends[0], backends[1], backends[2], pool: "passive_health: off") { node in
             for number in 0..<9 {
-                let answer = try node.exchange(Request.with("POST", "/\(number)", body: "x"))
-                #expect(answer.status == 502)
+                let response = try node.exchange(Request.with("POST", "/\(number)", body: "x"))
+                #expect(response.status == 502)
             }
             let targets = backends.flatMap { $0.record.now.targets }.sorted()
             #expect(targets == (0..<9).map { "/\($0)" })
@@ -78,7 +78,7 @@ struct RetryTests {
     @Test("a GET is retried elsewhere if its backend drops the connection")
     func getGoesElsewhere() async throws {
         let broken = try Backend { connection in _ = try connection.request() }
-        let working = try Backend.answering()
+        let working = try Backend.responding()
         try await serve(broken, working, pool: "passive_health: off") { (node: RunningNode) async throws in
             for _ in 0..<6 { #expect(try node.get().status == 200) }
             #expect(!broken.requests.isEmpty)

@@ -7,7 +7,7 @@ struct RoutingTests {
     /// Sends requests through routes, and returns the pool name or status of each.
     private func route(_ routes: [String], _ requests: [String], listener: String = "") async throws -> [String] {
         let names = ["a", "b", "c"]
-        let backends = try names.map { name in try Backend.answering(RawResponse.ok(name)) }
+        let backends = try names.map { name in try Backend.responding(RawResponse.ok(name)) }
         let yaml = """
             listeners:
               web:
@@ -21,8 +21,8 @@ struct RoutingTests {
         return try await serve(yaml: yaml, stopping: backends) { node in
             let client = try node.client()
             return try requests.map { request in
-                let answer = try client.exchange(request)
-                return answer.status == 200 ? answer.text : "\(answer.status)"
+                let response = try client.exchange(request)
+                return response.status == 200 ? response.text : "\(response.status)"
             }
         }
     }
@@ -95,11 +95,11 @@ struct RoutingTests {
             "{match: {headers: {x-regex: {regex: \"^[0-9]+$\"}}}, pool: c}",
             "{match: {headers: {x-there: {present: true}, x-not: {present: false}}}, pool: a}",
         ]
-        let fields = [
+        let headers = [
             "X-Exact: 1", "x-EXACT:1", "X-Exact: 12", "X-Prefix: abc", "X-Prefix: ba", "X-Regex: 123", "X-Regex: 12a",
             "X-There: x", "X-There: x\r\nX-Not: y", "X-Exact: 1\r\nX-Prefix: ab",
         ]
-        let went = try await route(routes, fields.map { Request.get("/", $0) })
+        let went = try await route(routes, headers.map { Request.get("/", $0) })
         #expect(went == ["a", "a", "404", "b", "404", "c", "404", "a", "404", "a"])
     }
 

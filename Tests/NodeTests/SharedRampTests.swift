@@ -54,7 +54,7 @@ struct SharedSlowStartTests {
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let one = try await cluster.start("one")
             let two = try await cluster.start("two")
-            try await one.untilLiving("one", "two")
+            try await one.untilAlive("one", "two")
             #expect(try self.whole.contains(self.share(of: backends[0], at: one)))
             health.update { $0 = 503 }
             for node in [one, two] { try await node.until(self.up, is: 0) }
@@ -63,14 +63,14 @@ struct SharedSlowStartTests {
             for node in [one, two] { #expect(try self.ramped.contains(self.share(of: backends[0], at: node))) }
             // This node never saw the backend down.
             let three = try await cluster.start("three")
-            try await three.untilLiving("one", "two", "three")
+            try await three.untilAlive("one", "two", "three")
             try self.untilRamped(backends[0], at: three)
             for node in [one, two] { #expect(try self.ramped.contains(self.share(of: backends[0], at: node))) }
             // This node saw the recovery, but loses that state on restart.
-            await two.beginEnd()
+            await two.beginShutdown()
             try two.untilEnded()
             let again = try await cluster.start("two")
-            try await again.untilLiving("one", "two", "three")
+            try await again.untilAlive("one", "two", "three")
             try self.untilRamped(backends[0], at: again)
             for node in [one, three] { #expect(try self.ramped.contains(self.share(of: backends[0], at: node))) }
         }
@@ -83,12 +83,12 @@ struct SharedSlowStartTests {
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
             let one = try await cluster.start("one")
             let two = try await cluster.start("two")
-            try await one.untilLiving("one", "two")
-            await one.beginEnd()
+            try await one.untilAlive("one", "two")
+            await one.beginShutdown()
             try one.untilEnded()
             let again = try await cluster.start("one")
             let three = try await cluster.start("three")
-            try await again.untilLiving("one", "two", "three")
+            try await again.untilAlive("one", "two", "three")
             for node in [again, two, three] {
                 #expect(try self.whole.contains(self.share(of: backends[0], at: node)))
             }

@@ -7,12 +7,12 @@ import Testing
 struct AsyncSerialQueueTests {
     @Test("operations never overlap")
     func alone() async {
-        let file = AsyncSerialQueue()
+        let queue = AsyncSerialQueue()
         let inside = Monitor((now: 0, most: 0, total: 0))
         await withTaskGroup(of: Void.self) { group in
             for _ in 0..<50 {
                 group.addTask {
-                    _ = await file.run {
+                    _ = await queue.run {
                         inside.update { $0 = ($0.now + 1, max($0.most, $0.now + 1), $0.total + 1) }
                         for _ in 0..<10 { await Task.yield() }
                         inside.update { $0.now -= 1 }
@@ -26,11 +26,11 @@ struct AsyncSerialQueueTests {
 
     @Test("the queue length is limited")
     func limit() async {
-        let file = AsyncSerialQueue()
+        let queue = AsyncSerialQueue()
         let gate = AsyncStream<Void>.makeStream()
         await withTaskGroup(of: Bool.self) { group in
             for _ in 0..<100 {
-                group.addTask { await file.run { for await _ in gate.stream { break } } != nil }
+                group.addTask { await queue.run { for await _ in gate.stream { break } } != nil }
             }
             // One runs, 64 wait, and the rest are rejected immediately.
             var refused = 0

@@ -11,12 +11,12 @@ struct UpstreamFailureTests {
     private typealias Local = LocalResponseStatusTests
 
     @Test("a backend that closes before responding results in 502", arguments: ["POST", "HEAD"])
-    func closedBeforeAnswer(method: String) async throws {
+    func closedBeforeResponse(method: String) async throws {
         let backend = try Backend { connection in _ = try connection.request() }
         try await serve(backend) { node in
             let client = try node.client()
-            let answer = try client.exchange("\(method) / HTTP/1.1\r\nHost: a\r\n\r\n")
-            Local.expect(answer, 502, "connection_terminated", hasBody: method != "HEAD")
+            let response = try client.exchange("\(method) / HTTP/1.1\r\nHost: a\r\n\r\n")
+            Local.expect(response, 502, "connection_terminated", hasBody: method != "HEAD")
         }
     }
 
@@ -27,9 +27,9 @@ struct UpstreamFailureTests {
             try connection.send("HTTP/1.1 200 OK\r\nContent-Le")
         }
         try await serve(backend) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
-            #expect(answer["proxy-status"]?.hasPrefix("test-node; error=") == true)
+            let response = try node.get()
+            #expect(response.status == 502)
+            #expect(response["proxy-status"]?.hasPrefix("test-node; error=") == true)
             #expect(backend.record.now.connections == 1)
         }
     }
@@ -40,8 +40,8 @@ struct UpstreamFailureTests {
         defer { close(fd) }
         try await serve(yaml: yaml(port: TestSocket.port(of: fd))) { node in
             let client = try node.client()
-            let answer = try client.exchange("\(method) / HTTP/1.1\r\nHost: a\r\n\r\n")
-            Local.expect(answer, 502, "connection_refused", hasBody: method == "GET")
+            let response = try client.exchange("\(method) / HTTP/1.1\r\nHost: a\r\n\r\n")
+            Local.expect(response, 502, "connection_refused", hasBody: method == "GET")
         }
     }
 
@@ -115,12 +115,12 @@ struct UpstreamFailureTests {
 
     @Test("requests get 503 without a healthy backend", arguments: ["GET", "HEAD"])
     func noHealthyBackend(method: String) async throws {
-        let backend = try Backend.answering(RawResponse.status("500 Internal Server Error"))
+        let backend = try Backend.responding(RawResponse.status("500 Internal Server Error"))
         let check = "health_check: {path: /health, interval: 20ms, timeout: 9s, unhealthy_threshold: 1}"
         try await serve(backend, pool: check) { node in
             try backend.record.wait("two checks") { $0.requests.count >= 2 }
-            let answer = try node.exchange("\(method) /traffic HTTP/1.1\r\nHost: a\r\n\r\n")
-            Local.expect(answer, 503, "destination_unavailable", hasBody: method == "GET")
+            let response = try node.exchange("\(method) /traffic HTTP/1.1\r\nHost: a\r\n\r\n")
+            Local.expect(response, 503, "destination_unavailable", hasBody: method == "GET")
             #expect(!backend.requests.contains { $0.target == "/traffic" })
         }
     }
@@ -139,7 +139,7 @@ struct UpstreamFailureTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.pass() }
+                if request.target == "/held" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }

@@ -6,12 +6,12 @@ import Testing
 struct VersionTests {
     @Test("an HTTP/1.0 connection closes after the response")
     func http10() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             try client.send("GET /old HTTP/1.0\r\n\r\n")
-            let answer = try client.response()
-            #expect(answer.text == "ok" && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.text == "ok" && response["connection"] == "close")
             #expect(try client.hasEnded())
             let request = backend.requests.first
             #expect(request?.startLine == "GET /old HTTP/1.1")
@@ -21,12 +21,12 @@ struct VersionTests {
 
     @Test("an HTTP/1.0 client can request keep-alive")
     func http10KeepAlive() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             for number in 0..<3 {
-                let answer = try client.exchange("GET /\(number) HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n")
-                #expect(answer.text == "ok" && answer["connection"]?.lowercased() == "keep-alive")
+                let response = try client.exchange("GET /\(number) HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n")
+                #expect(response.text == "ok" && response["connection"]?.lowercased() == "keep-alive")
             }
             #expect(backend.requests.allSatisfy { $0["connection"] == nil && $0["host"] == "a" })
         }
@@ -34,7 +34,7 @@ struct VersionTests {
 
     @Test("a later minor version is served as HTTP/1.1")
     func laterMinorVersion() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<2 { #expect(try client.exchange("GET / HTTP/1.2\r\nHost: a\r\n\r\n").status == 200) }
@@ -53,10 +53,10 @@ struct VersionTests {
         ]
     )
     func absoluteForm(sent: String, received: String, host: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
-            let answer = try node.exchange("\(sent)\r\nHost: a.example\r\n\r\n")
-            #expect(answer.status == 200)
+            let response = try node.exchange("\(sent)\r\nHost: a.example\r\n\r\n")
+            #expect(response.status == 200)
             let request = try #require(backend.requests.first)
             #expect(request.startLine == received)
             #expect(request.values("host") == [host])
@@ -66,7 +66,7 @@ struct VersionTests {
 
     @Test("an empty line before a request is ignored")
     func emptyLine() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             #expect(try client.exchange("\r\n" + Request.get("/1")).status == 200)
@@ -77,10 +77,10 @@ struct VersionTests {
 
     @Test("unknown methods are forwarded")
     func unknownMethod() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
-            let answer = try node.exchange("PROPFIND /x HTTP/1.1\r\nHost: a\r\n\r\n")
-            #expect(answer.status == 200)
+            let response = try node.exchange("PROPFIND /x HTTP/1.1\r\nHost: a\r\n\r\n")
+            #expect(response.status == 200)
             #expect(backend.requests.first?.startLine == "PROPFIND /x HTTP/1.1")
         }
     }

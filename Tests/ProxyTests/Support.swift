@@ -13,7 +13,7 @@ extension Sample {
             eventLoop: eventLoop,
             seed: 1,
             accessLog: nil,
-            answers: ErrorResponseWriter(nodeName: "lb-1")
+            errorResponses: ErrorResponseWriter(nodeName: "lb-1")
         )
     }
 

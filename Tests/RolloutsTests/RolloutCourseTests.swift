@@ -10,7 +10,7 @@ import Testing
         try stage.begin("good")
         let steps = try #require(stage.current).steps.map(\.hosts)
         #expect(steps.map(\.count) == [1, 2, 2, 2, 2])
-        #expect(Set((steps[0] + steps[1]).map { stage.nodes[$0]?.standing.zone }).count == 3)
+        #expect(Set((steps[0] + steps[1]).map { stage.nodes[$0]?.status.zone }).count == 3)
         stage.run { $0.current?.step == 2 }
         #expect(stage.seconds >= 60 && stage.hosts(thatServed: "good") == steps[0])
         stage.settle()
@@ -60,7 +60,7 @@ import Testing
     @Test("a host without a rollout section is skipped, and a concurrent rollout is rejected")
     func others() throws {
         var stage = RolloutSimulation()
-        stage.nodes["a"]?.standing.takesPart = false
+        stage.nodes["a"]?.status.isParticipating = false
         try stage.begin("good", watch: 5)
         #expect(throws: RolloutStateMachine.Rejection.self) { try stage.begin("other", at: "b") }
         stage.settle()
@@ -68,15 +68,15 @@ import Testing
     }
 
     @Test("the history keeps ten rollouts plus the served one, and round-trips")
-    func book() throws {
+    func history() throws {
         var stage = RolloutSimulation()
         stage.harms["bad"] = .isInvalid(host: "a")
         for hash in ["good"] + repeatElement("bad", count: 15) {
             try stage.begin(hash, watch: 0)
             stage.settle()
         }
-        let book = try #require(stage.nodes["b"]).machine.book
-        #expect(book.rollouts.map(\.edition.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
-        #expect(Packer.value(RolloutHistory.self, in: Packer.bytes(book)) == book && stage.served == ["good"])
+        let history = try #require(stage.nodes["b"]).machine.history
+        #expect(history.rollouts.map(\.revision.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
+        #expect(Packer.value(RolloutHistory.self, in: Packer.bytes(history)) == history && stage.served == ["good"])
     }
 }

@@ -63,7 +63,7 @@ import Testing
         try stage.begin("new", watch: 0)
         stage.run { $0.current?.step == 2 }
         stage.nodes["d"]?.side = 1
-        _ = stage.nodes["d"]?.machine.takeBack(by: "ops", clock: 1)
+        _ = stage.nodes["d"]?.machine.abort(by: "ops", clock: 1)
         stage.settle()
         #expect(stage.served == ["new", ""])
         stage.nodes["d"]?.side = 0
@@ -98,9 +98,9 @@ import Testing
                 stage.nodes[name]?.side = 0
             }
             stage.settle()
-            let served = Set(names.map { stage.nodes[$0]?.standing.serves })
+            let served = Set(names.map { stage.nodes[$0]?.status.servedRevision })
             #expect(served.count == 1 && stage.harms[served.first??.hash ?? ""] == nil, "seed \(seed): \(served)")
-            #expect(stage.nodes["e"]?.history == [])
+            #expect(stage.nodes["e"]?.servedHashes == [])
         }
     }
 }

@@ -28,7 +28,7 @@ struct RolloutSimulation {
 
     struct Node {
         var machine: RolloutStateMachine
-        var standing = RolloutNodeStatus()
+        var status = RolloutNodeStatus()
         var isAlive = true
         /// The network partition.
         ///
@@ -37,7 +37,7 @@ struct RolloutSimulation {
         /// The clock skew in milliseconds.
         var skew: UInt64
         /// The hashes of all revisions that the node has served.
-        var history: Set<String> = []
+        var servedHashes: Set<String> = []
     }
 
     /// The seeds to test, whose count is `APUS_SIMULATION_SEEDS` or the given default.
@@ -57,11 +57,11 @@ struct RolloutSimulation {
         (self.traffic, random) = (traffic, SeededGenerator(seed: seed))
         for (name, zone) in zip("abcdefghijklmnop".map(String.init), zones) {
             let skew = UInt64.random(in: 0...7_200_000, using: &random)
-            var node = Node(machine: RolloutStateMachine(host: name, book: RolloutHistory(), now: skew), skew: skew)
-            (node.standing.host, node.standing.zone) = (name, zone)
-            (node.standing.takesPart, node.standing.isReady, node.standing.listens) = (true, true, true)
+            var node = Node(machine: RolloutStateMachine(host: name, history: RolloutHistory(), now: skew), skew: skew)
+            (node.status.host, node.status.zone) = (name, zone)
+            (node.status.isParticipating, node.status.isReady, node.status.hasListeners) = (true, true, true)
             for _ in 0..<60 { request(at: &node) }
-            node.standing.before = node.standing.now
+            node.status.baseline = node.status.current
             nodes[name] = node
         }
     }
@@ -72,13 +72,13 @@ struct RolloutSimulation {
     ///
     /// An empty string means the local file.
     var served: Set<String> {
-        Set(nodes.values.filter { $0.isAlive && $0.standing.takesPart }.map { $0.standing.serves?.hash ?? "" })
+        Set(nodes.values.filter { $0.isAlive && $0.status.isParticipating }.map { $0.status.servedRevision?.hash ?? "" })
     }
 
     /// The first live node's current rollout.
-    var current: Rollout? { names.compactMap { nodes[$0] }.first(where: \.isAlive)?.machine.book.current }
+    var current: Rollout? { names.compactMap { nodes[$0] }.first(where: \.isAlive)?.machine.history.current }
 
-    func hosts(thatServed hash: String) -> [String] { names.filter { nodes[$0]?.history.contains(hash) == true } }
+    func hosts(thatServed hash: String) -> [String] { names.filter { nodes[$0]?.servedHashes.contains(hash) == true } }
 
     private func reached(from name: String) -> [String] {
         names.filter { nodes[$0]?.isAlive == true && nodes[$0]?.side == nodes[name]?.side }
@@ -91,19 +91,19 @@ struct RolloutSimulation {
     /// If `isAnnounced`, the other nodes learn of it immediately.
     mutating func begin(_ hash: String, at name: String = "a", watch: UInt64 = 60, isAnnounced: Bool = true) throws {
         var draft = Rollout()
-        (draft.id, draft.edition.hash, draft.wish.watch) = (random.next(), hash, watch * 1_000)
-        draft.wish.requests = min(500, Int(watch) * 10)
-        let (standings, now) = (ask(reached(from: name), by: name), now(at: name))
-        try nodes[name]?.machine.begin(draft, standings, now: now)
+        (draft.id, draft.revision.hash, draft.options.observationTime) = (random.next(), hash, watch * 1_000)
+        draft.options.requestsMin = min(500, Int(watch) * 10)
+        let (statuses, now) = (ask(reached(from: name), by: name), now(at: name))
+        try nodes[name]?.machine.begin(draft, statuses, now: now)
         if isAnnounced { _ = ask(reached(from: name), by: name) }
     }
 
     /// Restarts a node with its persisted history.
     mutating func restart(_ name: String) {
         guard var node = nodes[name] else { return }
-        node.machine = RolloutStateMachine(host: name, book: node.machine.book, now: now(at: name))
-        (node.isAlive, node.standing.life, node.standing.checked) = (true, node.standing.life + 1, 0)
-        node.standing.now = NodeCondition()
+        node.machine = RolloutStateMachine(host: name, history: node.machine.history, now: now(at: name))
+        (node.isAlive, node.status.processNonce, node.status.validatedRolloutID) = (true, node.status.processNonce + 1, 0)
+        node.status.current = NodeCondition()
         nodes[name] = node
     }
 
@@ -111,9 +111,9 @@ struct RolloutSimulation {
     mutating func settle(sourceLocation: SourceLocation = #_sourceLocation) {
         run(sourceLocation: sourceLocation) { stage in
             stage.names.allSatisfy { name in
-                guard let node = stage.nodes[name], node.isAlive, node.standing.takesPart else { return true }
-                return node.machine.running == nil && node.standing.serves == node.machine.wanted
-                    && stage.reached(from: name).allSatisfy { stage.nodes[$0]?.machine.book == node.machine.book }
+                guard let node = stage.nodes[name], node.isAlive, node.status.isParticipating else { return true }
+                return node.machine.running == nil && node.status.servedRevision == node.machine.desiredRevision
+                    && stage.reached(from: name).allSatisfy { stage.nodes[$0]?.machine.history == node.machine.history }
             }
         }
     }
@@ -132,19 +132,19 @@ struct RolloutSimulation {
         for name in names {
             guard var node = nodes[name], node.isAlive else { continue }
             request(at: &node)
-            if node.standing.takesPart { follow(&node) }
+            if node.status.isParticipating { follow(&node) }
             nodes[name] = node
         }
         for name in names.shuffled(using: &random) where nodes[name]?.isAlive == true { exchange(at: name) }
     }
 
     private func follow(_ node: inout Node) {
-        node.standing.serves = node.machine.wanted
-        if let hash = node.machine.wanted?.hash { node.history.insert(hash) }
+        node.status.servedRevision = node.machine.desiredRevision
+        if let hash = node.machine.desiredRevision?.hash { node.servedHashes.insert(hash) }
         guard let running = node.machine.running, running.step == 0 else { return }
-        (node.standing.checked, node.standing.errors) = (running.id, [])
-        if case .isInvalid(node.standing.host) = harms[running.edition.hash] {
-            node.standing.errors = ["site.yaml:3: error"]
+        (node.status.validatedRolloutID, node.status.errors) = (running.id, [])
+        if case .isInvalid(node.status.host) = harms[running.revision.hash] {
+            node.status.errors = ["site.yaml:3: error"]
         }
     }
 
@@ -152,24 +152,24 @@ struct RolloutSimulation {
         let (all, now) = (reached(from: name), now(at: name))
         let living = Dictionary(uniqueKeysWithValues: all.map { ($0, $0) })
         guard nodes[name]?.machine.leads(as: name, among: living, now: now) == true else {
-            nodes[name]?.machine.follow()
+            nodes[name]?.machine.becomeFollower()
             if seconds.isMultiple(of: 3), let other = all.randomElement(using: &random) { _ = ask([other], by: name) }
             return
         }
-        let standings = ask(all, by: name, isLeading: true)
-        nodes[name]?.machine.lead(standings, living: living, now: now, clock: now)
+        let statuses = ask(all, by: name, isLeading: true)
+        nodes[name]?.machine.lead(statuses, living: living, now: now, clock: now)
     }
 
     private mutating func ask(_ others: [String], by name: String, isLeading: Bool = false) -> [String: RolloutNodeStatus] {
-        var standings = [name: nodes[name]?.standing]
+        var statuses = [name: nodes[name]?.status]
         for other in others where other != name {
-            guard let own = nodes[name]?.machine.book, let theirs = nodes[other]?.machine.book else { continue }
+            guard let own = nodes[name]?.machine.history, let theirs = nodes[other]?.machine.history else { continue }
             let times = (own: now(at: name), other: now(at: other))
-            nodes[other]?.machine.hear(own, isLeading: isLeading && name < other, now: times.other)
-            nodes[name]?.machine.hear(theirs, now: times.own)
-            standings[other] = nodes[other]?.standing
+            nodes[other]?.machine.merge(own, isLeading: isLeading && name < other, now: times.other)
+            nodes[name]?.machine.merge(theirs, now: times.own)
+            statuses[other] = nodes[other]?.status
         }
-        return standings.compactMapValues(\.self)
+        return statuses.compactMapValues(\.self)
     }
 
     mutating func draw(below limit: Int) -> Int { Int.random(in: 0..<limit, using: &random) }
@@ -177,23 +177,23 @@ struct RolloutSimulation {
     /// Simulates one second of requests.
     private mutating func request(at node: inout Node) {
         var (rate, failing, refused, slow) = (traffic.rate, traffic.failing, 0.01, 0.02)
-        node.standing.now.backendsDown = 0
-        switch harms[node.standing.serves?.hash ?? ""] {
+        node.status.current.backendsDown = 0
+        switch harms[node.status.servedRevision?.hash ?? ""] {
         case .fails(let share): failing += share
         case .refuses(let share): refused += share
         case .slows(let share): slow += share
         case .getsNoRequests: rate = 0
-        case .losesBackend: node.standing.now.backendsDown = 1
+        case .losesBackend: node.status.current.backendsDown = 1
         case .isInvalid, nil: break
         }
         if Double.random(in: 0..<1, using: &random) < traffic.hiccups { failing += 0.33 }
-        let (failures, refusals) = (poisson(rate * failing), poisson(rate * refused))
+        let (failures, rejections) = (poisson(rate * failing), poisson(rate * refused))
         let (late, quick) = (poisson(rate * slow), poisson(rate * max(0, 1 - failing - refused - slow)))
-        node.standing.now.outcomes.requests += failures + refusals + late + quick
-        node.standing.now.outcomes.failures += failures
-        node.standing.now.outcomes.refusals += refusals
-        node.standing.now.outcomes.durations[1] += failures + refusals + quick
-        node.standing.now.outcomes.durations[node.standing.now.outcomes.durations.count - 3] += late
+        node.status.current.outcomes.requests += failures + rejections + late + quick
+        node.status.current.outcomes.failures += failures
+        node.status.current.outcomes.rejections += rejections
+        node.status.current.outcomes.durations[1] += failures + rejections + quick
+        node.status.current.outcomes.durations[node.status.current.outcomes.durations.count - 3] += late
     }
 
     /// Draws a Poisson sample by inverse transform, for means up to a few hundred.

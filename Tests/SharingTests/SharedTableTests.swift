@@ -17,7 +17,7 @@ import Testing
 
     private func records(of table: SharedTable) -> [SharedTableKey: SharedTableEntry] {
         var all: [SharedTableKey: SharedTableEntry] = [:]
-        table.withParts { for record in $0 { all[record.key] = record.entry } }
+        table.forEachBatch { for record in $0 { all[record.key] = record.entry } }
         return all
     }
 
@@ -36,10 +36,10 @@ import Testing
     @Test("an update replaces the previous entry even if its clock is behind")
     func slowClock() {
         let (fast, slow) = (table(), table())
-        fast.change(key(1)) { _ in entry(time: 500) }
-        slow.merge(fast.takeUntold(), now: 0)
-        slow.change(key(1)) { _ in entry(time: 2, end: 2) }
-        fast.merge(slow.takeUntold(), now: 0)
+        fast.update(key(1)) { _ in entry(time: 500) }
+        slow.merge(fast.takeUnsent(), now: 0)
+        slow.update(key(1)) { _ in entry(time: 2, end: 2) }
+        fast.merge(slow.takeUnsent(), now: 0)
         #expect(fast[key(1)]?.end == 2)
     }
 
@@ -54,8 +54,8 @@ import Testing
         for _ in 0..<300 {
             let own = tables[Int.random(in: 0..<4, using: &random)]
             let made = entry(time: .random(in: 1...5, using: &random), end: .random(in: 1...99, using: &random))
-            own.change(key(.random(in: 0..<40, using: &random))) { _ in made }
-            let news = own.takeUntold()
+            own.update(key(.random(in: 0..<40, using: &random))) { _ in made }
+            let news = own.takeUnsent()
             for other in tables where Bool.random(using: &random) { other.merge(news, now: 0) }
         }
         for step in 0..<16 { try copy(from: tables[(step + 1) % 4], to: tables[step % 4], &cursors[step % 4]) }
@@ -65,12 +65,12 @@ import Testing
     @Test("a large table is read in pages, and from the start after a restart")
     func pages() throws {
         let (source, target) = (table(), table(seed: 2))
-        for number in 0..<30_000 { source.change(key(number)) { _ in entry() } }
+        for number in 0..<30_000 { source.update(key(number)) { _ in entry() } }
         var cursor = SharedTableCursor()
         #expect(try copy(from: source, to: target, &cursor) == 3)
         #expect(records(of: target).count == 30_000 && source.page(after: cursor).records.isEmpty)
         let restarted = table(seed: 3)
-        restarted.change(key(40_000)) { _ in entry() }
+        restarted.update(key(40_000)) { _ in entry() }
         #expect(restarted.page(after: cursor).records.count == 1)
     }
 
@@ -78,9 +78,9 @@ import Testing
     func full() {
         let table = table(entries: 640)
         var precious = entry(end: 1)
-        precious.isPrecious = true
-        table.change(key(0)) { _ in precious }
-        for number in 1...5_000 { table.change(key(number)) { _ in entry(end: UInt64(number)) } }
+        precious.isEvictedLast = true
+        table.update(key(0)) { _ in precious }
+        for number in 1...5_000 { table.update(key(number)) { _ in entry(end: UInt64(number)) } }
         #expect((400...640).contains(records(of: table).count))
         #expect(table[key(0)] != nil && table[key(1)] == nil && table[key(5_000)] != nil)
         table.sweep(now: 1_000)
@@ -91,8 +91,8 @@ import Testing
     func file() {
         let source = table()
         var full = entry()
-        (full.content, full.number, full.isPrecious) = ([0, 255], 7, true)
-        for number in 0..<100 { source.change(key(number)) { _ in full } }
+        (full.content, full.number, full.isEvictedLast) = ([0, 255], 7, true)
+        for number in 0..<100 { source.update(key(number)) { _ in full } }
         let (bytes, target) = (source.fileBytes, table(seed: 2))
         #expect(target.read(file: bytes, now: 0) && records(of: target) == records(of: source))
         #expect(

@@ -23,20 +23,20 @@ struct ClockTests {
         // Both clocks at the time of the query, one second after a local step was recorded.
         let own: UInt64 = 1_700_000_002_500
         let member = UInt64(Int64(own) + ahead)
-        let question = StatisticsQuery(.courses, after: TrafficHistory.lastStep(at: own) - 10, clock: own)
+        let question = StatisticsQuery(.timeSeries, after: TrafficHistory.lastStep(at: own) - 10, clock: own)
         let read = try #require(Packer.value(StatisticsQuery.self, in: Packer.bytes(question)))
         let shift = read.stepsAhead(of: member)
         let points =
-            self.history(until: member).courses(of: nil, after: read.after, shift: shift).list.first?.points ?? []
+            self.history(until: member).timeSeries(of: nil, after: read.after, shift: shift).list.first?.points ?? []
         // No completed local step is missing, and each is aligned to within one step.
         let last = try #require(points.last { $0.step <= TrafficHistory.lastStep(at: own) })
         #expect(last.step == TrafficHistory.lastStep(at: own))
         #expect((9...11).contains(points.count))
-        #expect(last.tally.requestsPerSecond >= 18)
+        #expect(last.counters.requestsPerSecond >= 18)
     }
 
     @Test("an earlier release sends no clock and gets unshifted steps")
     func earlier() {
-        #expect(StatisticsQuery(.courses, after: 7).stepsAhead(of: 1_700_000_000_000) == 0)
+        #expect(StatisticsQuery(.timeSeries, after: 7).stepsAhead(of: 1_700_000_000_000) == 0)
     }
 }

@@ -8,7 +8,7 @@ struct PackerTests {
     private struct Short: Packable {
         var name = ""
 
-        mutating func pack(_ packer: inout Packer) { packer.text(&name) }
+        mutating func pack(_ packer: inout Packer) { packer.string(&name) }
     }
 
     private struct Long: Packable, Equatable {
@@ -17,9 +17,9 @@ struct PackerTests {
         var note: String? = "default"
 
         mutating func pack(_ packer: inout Packer) {
-            packer.text(&name)
+            packer.string(&name)
             packer.number(&size)
-            packer.text(&note)
+            packer.string(&note)
         }
     }
 
@@ -33,7 +33,7 @@ struct PackerTests {
         init(origin: String, seconds: UInt64) { (self.origin, self.seconds) = (origin, seconds) }
 
         mutating func pack(_ packer: inout Packer) {
-            packer.text(&origin)
+            packer.string(&origin)
             packer.number(&seconds)
         }
     }
@@ -44,7 +44,7 @@ struct PackerTests {
 
         mutating func pack(_ packer: inout Packer) {
             packer.list(&all)
-            packer.text(&end)
+            packer.string(&end)
         }
     }
 

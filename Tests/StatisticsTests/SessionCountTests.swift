@@ -14,22 +14,22 @@ struct SessionCountTests {
 
     @Test("a few are counted exactly, and many within some per cent", arguments: [0, 1, 3, 100, 1_000, 8_000])
     func numbers(number: Int) {
-        let counted = count(0..<UInt64(number)).number
+        let counted = count(0..<UInt64(number)).estimate
         #expect(abs(counted - number) <= number / 12)
     }
 
     @Test("a session seen by two members counts once")
     func union() {
-        let both = count(0..<300).united(with: count(100..<400))
+        let both = count(0..<300).merged(with: count(100..<400))
         #expect(both == count(0..<400))
-        #expect(SessionCount().united(with: both) == both && both.united(with: SessionCount()) == both)
+        #expect(SessionCount().merged(with: both) == both && both.merged(with: SessionCount()) == both)
     }
 
     @Test("the bitmap round-trips, and a reported count needs none")
     func exchange() {
         let some = count(0..<50)
         #expect(Packer.value(SessionCount.self, in: Packer.bytes(some)) == some)
-        #expect(SessionCount(told: 7).number == 7)
+        #expect(SessionCount(reported: 7).estimate == 7)
     }
 
     @Test("sessions are forgotten after two minutes without a request")
@@ -38,9 +38,9 @@ struct SessionCountTests {
         #expect(recent.count(now: 600) == nil)
         recent.insert(1, now: 600)
         recent.insert(2, now: 660)
-        #expect(recent.count(now: 660)?.number == 2)
-        #expect(recent.count(now: 719)?.number == 2)
-        #expect(recent.count(now: 720)?.number == 1)
+        #expect(recent.count(now: 660)?.estimate == 2)
+        #expect(recent.count(now: 719)?.estimate == 2)
+        #expect(recent.count(now: 720)?.estimate == 1)
         #expect(recent.count(now: 780) == nil)
     }
 }

@@ -60,14 +60,14 @@ struct TrafficHistoryTests {
         var readings = TrafficRateMeter()
         let (one, two) = (list(["a", "b"]), list(["b", "c"]))
         readings.add(reading(0, one, [100, 100, 60, 40, 5]))
-        #expect(readings.present.allSatisfy { $0 == TrafficStats() })
+        #expect(readings.currentRates.allSatisfy { $0 == TrafficStats() })
         readings.add(reading(5, one, [200, 200, 120, 80, 5]))
-        #expect(readings.present.map(\.requests) == [1_200, 1_200, 720, 480, 0])
+        #expect(readings.currentRates.map(\.requests) == [1_200, 1_200, 720, 480, 0])
         // A second later the base is still the one five seconds before.
         readings.add(reading(6, one, [260, 260, 150, 110, 6]))
-        #expect(readings.present.map(\.requests).first == 1_600)
+        #expect(readings.currentRates.map(\.requests).first == 1_600)
         readings.add(reading(11, two, [360, 360, 210, 50, 6]))
-        #expect(readings.present.map(\.requests) == [1_200, 1_200, 1_200, 600, 0])
+        #expect(readings.currentRates.map(\.requests) == [1_200, 1_200, 1_200, 600, 0])
     }
 
     @Test("an incrementally counted report gets each subject's rate")
@@ -92,7 +92,7 @@ struct TrafficHistoryTests {
             readings.add(counted, at: .seconds(5 * step))
         }
         var rates = report(times: 2)
-        readings.putRates(into: &rates)
+        readings.applyRates(into: &rates)
         #expect(rates == report(times: 12))
     }
 
@@ -107,14 +107,14 @@ struct TrafficHistoryTests {
                 step: UInt64(step)
             )
         }
-        let all = history.courses(of: nil, after: 0)
+        let all = history.timeSeries(of: nil, after: 0)
         #expect(all.list.map(\.pool) == [nil, "web"])
         #expect(all.list[0].points.map(\.step) == Array(21...200))
-        #expect(all.list[1].points.last?.tally.requests == 2_001)
-        let backend = history.courses(of: TrafficSubject(.backend, "web", "b"), after: 198)
+        #expect(all.list[1].points.last?.counters.requests == 2_001)
+        let backend = history.timeSeries(of: TrafficSubject(.backend, "web", "b"), after: 198)
         #expect(backend.list.map(\.backend) == ["b"])
-        #expect(backend.list[0].points.map(\.tally.requests) == [1_993, 2_003])
-        #expect(history.courses(of: TrafficSubject(.backend, "web", "x"), after: 0).list.isEmpty)
+        #expect(backend.list[0].points.map(\.counters.requests) == [1_993, 2_003])
+        #expect(history.timeSeries(of: TrafficSubject(.backend, "web", "x"), after: 0).list.isEmpty)
         #expect(try #require(Packer.value(TimeSeriesSet.self, in: Packer.bytes(all))) == all)
     }
 
@@ -128,7 +128,7 @@ struct TrafficHistoryTests {
         var history = TrafficHistory()
         let subjects = list([])
         for step in [5, 6, 7, 6, 7] as [UInt64] { history.add([TrafficStats()], of: subjects, step: step) }
-        #expect(history.courses(of: nil, after: 0).list[0].points.map(\.step) == [5, 6, 7])
+        #expect(history.timeSeries(of: nil, after: 0).list[0].points.map(\.step) == [5, 6, 7])
     }
 
     @Test("a backend's time series continues while others are added and removed")
@@ -141,10 +141,10 @@ struct TrafficHistoryTests {
         }
         // The clock goes back to a step with other backends.
         history.add((0..<5).map { TrafficStats(requests: UInt64($0), failures: 0, inFlight: 0) }, of: list(["3"]), step: 4)
-        let course = history.courses(of: TrafficSubject(.backend, "web", "3"), after: 0).list.first
+        let course = history.timeSeries(of: TrafficSubject(.backend, "web", "3"), after: 0).list.first
         #expect(course?.points.map(\.step) == [1, 2, 3])
-        #expect(course?.points.map(\.tally.requests) == [14, 23, 32])
-        #expect(history.courses(of: nil, after: 0).list.map(\.points.count) == [4, 4])
+        #expect(course?.points.map(\.counters.requests) == [14, 23, 32])
+        #expect(history.timeSeries(of: nil, after: 0).list.map(\.points.count) == [4, 4])
     }
 
     @Test("a thousand backends take less than 4 MB for a quarter of an hour")
@@ -164,8 +164,8 @@ struct TrafficHistoryTests {
             history.add(subjects.hashes.map { _ in TrafficStats() }, of: subjects, step: UInt64(step))
         }
         #expect(history.byteCount < 40_000)
-        let course = history.courses(of: TrafficSubject(.backend, "web", "300"), after: 0).list.first
-        #expect(course?.points == (221...300).map { .init(step: $0, tally: TrafficStats()) })
+        let course = history.timeSeries(of: TrafficSubject(.backend, "web", "300"), after: 0).list.first
+        #expect(course?.points == (221...300).map { .init(step: $0, counters: TrafficStats()) })
     }
 
     @Test("a re-added backend has one time series with a gap, even after the clock is set back")
@@ -176,8 +176,8 @@ struct TrafficHistoryTests {
             history.add([TrafficStats(), TrafficStats()] + tallies, of: list(names), step: step)
         }
         func requests() -> [[UInt32]] {
-            let courses = history.courses(of: TrafficSubject(.backend, "web", "a"), after: 0)
-            return courses.list.map { $0.points.map(\.tally.requests) }
+            let courses = history.timeSeries(of: TrafficSubject(.backend, "web", "a"), after: 0)
+            return courses.list.map { $0.points.map(\.counters.requests) }
         }
         add(1, ["a", "b"])
         add(2, ["b"])
@@ -193,7 +193,7 @@ struct TrafficHistoryTests {
     func sum() {
         func courses(_ pool: String, _ steps: [UInt64]) -> TimeSeriesSet {
             var course = TrafficTimeSeries(TrafficSubject(.pool, pool))
-            course.points = steps.map { .init(step: $0, tally: TrafficStats(requests: $0, failures: 0, inFlight: 0)) }
+            course.points = steps.map { .init(step: $0, counters: TrafficStats(requests: $0, failures: 0, inFlight: 0)) }
             var courses = TimeSeriesSet()
             courses.list = [course]
             return courses
@@ -203,7 +203,7 @@ struct TrafficHistoryTests {
         sum.add(courses("api", [9]))
         #expect(sum.list.map(\.pool) == ["web", "api"])
         #expect(sum.list[0].points.map(\.step) == [1, 2, 3, 4])
-        #expect(sum.list[0].points.map(\.tally.requests) == [1, 4, 3, 4])
+        #expect(sum.list[0].points.map(\.counters.requests) == [1, 4, 3, 4])
     }
 }
 
@@ -226,10 +226,10 @@ struct ReportSumTests {
         #expect(backends.map(\.name) == (0..<4).map { "10.0.0.\($0):8000" })
         #expect(backends[2].traffic == Sample.traffic(2) + Sample.traffic(2))
         #expect(backends[2].inFlight.local == 2 && backends[2].traffic.inFlight == 4)
-        #expect(backends[1].elsewhere == [.init(member: "lb-2", state: .down, reason: "connection refused")])
+        #expect(backends[1].differingStates == [.init(member: "lb-2", state: .down, reason: "connection refused")])
         #expect(backends.map(\.lastSuccess) == [nil, 7, nil, nil])
         #expect(sum.pools[0].states == ["up": 4])
-        #expect(sum.messages.map(\.member) == ["lb-1", "lb-2"] && sum.messages.map(\.also) == [["lb-2"], nil])
+        #expect(sum.messages.map(\.member) == ["lb-1", "lb-2"] && sum.messages.map(\.otherMembers) == [["lb-2"], nil])
     }
 
     @Test("extreme values are summed without a crash")
@@ -240,7 +240,7 @@ struct ReportSumTests {
         sum.add(try #require(Packer.value(NodeReport.self, in: Packer.bytes(numbers))), of: "lb-2")
         #expect(sum.pools.count == 1)
         var course = TrafficTimeSeries(TrafficSubject(.pool, "web"))
-        course.points = [.init(step: .max, tally: TrafficStats()), .init(step: .max - 1, tally: TrafficStats())]
+        course.points = [.init(step: .max, counters: TrafficStats()), .init(step: .max - 1, counters: TrafficStats())]
         var courses = TimeSeriesSet()
         courses.list = [course]
         _ = TimeSeriesDocument(courses)
@@ -250,6 +250,6 @@ struct ReportSumTests {
 extension TrafficSubjectList {
     convenience init(_ all: [TrafficSubject]) {
         let heads = all.filter { [.node, .pool].contains($0.kind) }
-        self.init(hashes: all.map(\.hashValue), heads: heads, recorded: heads.count + all.count { $0.kind == .backend })
+        self.init(hashes: all.map(\.hashValue), topLevel: heads, historyCount: heads.count + all.count { $0.kind == .backend })
     }
 }

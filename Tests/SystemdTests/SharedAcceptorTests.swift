@@ -97,7 +97,7 @@ struct SharedAcceptorTests {
         let listener = Listener()
         let (first, second) = (Count(), Count())
         var leaving = SharedAcceptor.Hooks { second.take($0) }
-        leaving.takesPart = { false }
+        leaving.shouldAccept = { false }
         let acceptors = [
             try SharedAcceptor.start(listener.share, hooks: .init { first.take($0) }),
             try SharedAcceptor.start(listener.share, hooks: leaving),
@@ -124,7 +124,7 @@ struct SharedAcceptorTests {
         let (first, second, asked) = (Count(), Count(), Count())
         var losing = SharedAcceptor.Hooks { first.take($0) }
         // The acceptor joins the wait queue, but is on standby when it is woken.
-        losing.takesPart = { asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 }
+        losing.shouldAccept = { asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 }
         let acceptor = try SharedAcceptor.start(listener.share, hooks: losing)
         until { asked.now == 1 }
         let client = listener.connect()
@@ -143,7 +143,7 @@ struct SharedAcceptorTests {
         let count = Count()
         let gate = Count()
         var hooks = SharedAcceptor.Hooks { count.take($0) }
-        hooks.hasRoom = { gate.now > 0 }
+        hooks.hasCapacity = { gate.now > 0 }
         let acceptor = try SharedAcceptor.start(listener.share, hooks: hooks)
         let client = listener.connect()
         // Still in the queue: another process could take it.
@@ -164,7 +164,7 @@ struct SharedAcceptorTests {
         let (count, asked, gate) = (Count(), Count(), Count())
         var hooks = SharedAcceptor.Hooks { count.take($0) }
         // There is room when it begins to wait for a connection, and none when one comes.
-        hooks.hasRoom = { asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 || gate.now > 0 }
+        hooks.hasCapacity = { asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 || gate.now > 0 }
         let acceptor = try SharedAcceptor.start(listener.share, isShared: false, hooks: hooks)
         until { asked.now == 1 }
         let client = listener.connect()

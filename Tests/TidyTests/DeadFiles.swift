@@ -6,20 +6,20 @@ enum DeadFiles {
         var names: Set<String> = []
         /// Whether the file can be in use without being named: an entry point, a conformance, an initializer or an
         /// operator of an extension.
-        var worksUnnamed = false
+        var isUsedImplicitly = false
     }
 
     /// The files whose declared names appear in no other file.
     static func unused(in files: [SourceTree.File]) -> [SourceTree.File] {
         let tokens = files.map { Token.tokens(of: $0.swift.code) }
-        var sayers: [String: Int] = [:]
+        var referenceCounts: [String: Int] = [:]
         for words in tokens.map({ Set($0.map(\.text)) }) {
-            for word in words { sayers[word, default: 0] += 1 }
+            for word in words { referenceCounts[word, default: 0] += 1 }
         }
         return files.indices.filter { index in
             let found = declarations(in: tokens[index])
             // The declaring file accounts for one occurrence.
-            return !found.worksUnnamed && !found.names.contains { sayers[$0, default: 0] > 1 }
+            return !found.isUsedImplicitly && !found.names.contains { referenceCounts[$0, default: 0] > 1 }
         }.map { files[$0] }
     }
 
@@ -41,13 +41,13 @@ enum DeadFiles {
                 if depth == 0, token.text == "}" { extensionDepth = nil }
             case "extension" where depth == 0:
                 extensionDepth = 1
-                if conforms(tokens[(index + 1)...]) { found.worksUnnamed = true }
+                if conforms(tokens[(index + 1)...]) { found.isUsedImplicitly = true }
             case "main" where index > 0 && tokens[index - 1].text == "@":
-                found.worksUnnamed = true
+                found.isUsedImplicitly = true
             case "init" where depth == extensionDepth, "subscript" where depth == extensionDepth:
-                found.worksUnnamed = true
+                found.isUsedImplicitly = true
             case let word where isVisible && keywords.contains(word):
-                if isName(next) { found.names.insert(next) } else { found.worksUnnamed = true }
+                if isName(next) { found.names.insert(next) } else { found.isUsedImplicitly = true }
             default:
                 break
             }

@@ -50,10 +50,10 @@ import Testing
     }
 
     @Test("a replaceable C library is imported in only one directory", arguments: ["CYAML", "CAres"])
-    func adaptersAreOneFolder(library: String) {
+    func adaptersAreOneDirectory(library: String) {
         let files = tree.sources.filter { Imports.modules(of: $0.swift).contains { $0.name == library } }
-        let folders = Set(files.map { $0.path.split(separator: "/").dropLast().joined(separator: "/") })
-        #expect(folders.count == 1, "\(library) is imported by \(files.map(\.path))")
+        let directories = Set(files.map { $0.path.split(separator: "/").dropLast().joined(separator: "/") })
+        #expect(directories.count == 1, "\(library) is imported by \(files.map(\.path))")
     }
 }
 

@@ -100,7 +100,7 @@ struct ScannerTests {
             """
         )
         let found = DeadFiles.declarations(in: Token.tokens(of: text.code))
-        #expect(found == DeadFiles.Declarations(names: ["A", "b", "f", "H"], worksUnnamed: false))
+        #expect(found == DeadFiles.Declarations(names: ["A", "b", "f", "H"], isUsedImplicitly: false))
     }
 
     @Test(
@@ -111,7 +111,7 @@ struct ScannerTests {
         ]
     )
     func unnamed(code: String) {
-        #expect(DeadFiles.declarations(in: Token.tokens(of: [code])).worksUnnamed)
+        #expect(DeadFiles.declarations(in: Token.tokens(of: [code])).isUsedImplicitly)
     }
 
     @Test("imports are read with attributes, access and kind")

@@ -36,10 +36,10 @@ struct SourceTree: Sendable {
         topLevel = ((try? manager.contentsOfDirectory(atPath: root)) ?? [])
             .filter { !Self.ignored.contains($0) }
             .sorted()
-        let folders = ["Sources", "Tests", "Integration", "Packaging", "debian", "docs", ".ci"]
+        let directories = ["Sources", "Tests", "Integration", "Packaging", "debian", "docs", ".ci"]
             .flatMap { Self.files(in: $0, root: root) }
         let singles = ["Package.swift", "README.md", ".swift-format", ".gitignore"]
-        all = (folders + singles).compactMap { path in
+        all = (directories + singles).compactMap { path in
             guard let data = manager.contents(atPath: root + "/" + path), let text = String(data: data, encoding: .utf8)
             else { return nil }
             return File(path: path, text: text, swift: SwiftText(path.hasSuffix(".swift") ? text : ""))
@@ -56,10 +56,10 @@ struct SourceTree: Sendable {
         return path.count > 1 && path.hasSuffix("/") ? String(path.dropLast()) : path
     }
 
-    private static func files(in folder: String, root: String) -> [String] {
-        let names = ((try? FileManager.default.contentsOfDirectory(atPath: root + "/" + folder)) ?? []).sorted()
+    private static func files(in directory: String, root: String) -> [String] {
+        let names = ((try? FileManager.default.contentsOfDirectory(atPath: root + "/" + directory)) ?? []).sorted()
         return names.filter { !ignored.contains($0) }.flatMap { name -> [String] in
-            let path = folder + "/" + name
+            let path = directory + "/" + name
             var isDirectory = false
             _ = FileManager.default.fileExists(atPath: root + "/" + path, isDirectory: &isDirectory)
             return isDirectory ? files(in: path, root: root) : [path]

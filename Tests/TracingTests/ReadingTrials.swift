@@ -7,19 +7,19 @@ import Testing
 @Suite("Fuzzing trace headers and OTLP responses") struct TraceParsingFuzzTests {
     @Test func contextTrials() async throws {
         let valid = Array("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".utf8)
-        try await tryInputs(2_000) { maker in
+        try await checkProperty(2_000) { maker in
             let field = maker.mutated(valid, changes: 2, pieces: ["-", "0", "f", "ff-", " "])
             guard let context = field.withUnsafeBytes({ TraceContext($0) }) else { return }
             var written: [UInt8] = []
-            context.withText { written = Array($0) }
+            context.withHeaderValue { written = Array($0) }
             try #require(written.withUnsafeBytes { TraceContext($0) } == context)
         }
     }
 
-    @Test func answerTrials() async throws {
-        let answer: [UInt8] = [0x0A, 7, 0x08, 2, 0x12, 3, 0x6F, 0x6C, 0x64]
-        try await tryInputs(2_000) { maker in
-            let part = OTLPPartialSuccess(maker.mutated(answer))
+    @Test func responseTrials() async throws {
+        let response: [UInt8] = [0x0A, 7, 0x08, 2, 0x12, 3, 0x6F, 0x6C, 0x64]
+        try await checkProperty(2_000) { maker in
+            let part = OTLPPartialSuccess(maker.mutated(response))
             try #require(part.reason.utf8.count <= 1_500)
         }
     }

@@ -13,14 +13,14 @@ import Testing
         return batch
     }
 
-    @Test func what_a_collector_takes_is_gone() {
+    @Test func accepted_spans_leave_the_queue() {
         var queue = SpanQueue(limit: 1 << 20)
         queue.add(self.batch(2))
         queue.add(self.batch(3))
         let message = queue.take(now: 0)
         #expect(message.map(\.count) == [2, 3] && queue.isEmpty)
-        queue.settle(message, .taken(refused: 1), now: 0)
-        #expect(queue.counts == .init(exported: 4, refused: 1) && queue.take(now: 1) == [])
+        queue.complete(message, .accepted(rejected: 1), now: 0)
+        #expect(queue.counts == .init(exported: 4, rejected: 1) && queue.take(now: 1) == [])
     }
 
     @Test func a_message_is_bounded() {
@@ -30,13 +30,13 @@ import Testing
         while !queue.isEmpty {
             let message = queue.take(now: 0)
             #expect(message.reduce(0) { $0 + $1.bytes.count } <= 512 << 10)
-            queue.settle(message, .taken(refused: 0), now: 0)
+            queue.complete(message, .accepted(rejected: 0), now: 0)
             messages += 1
         }
         #expect(messages > 1 && queue.counts.exported == 20_000)
     }
 
-    @Test func the_oldest_make_room() {
+    @Test func the_oldest_spans_are_dropped_on_overflow() {
         let size = self.batch(1).bytes.count
         var queue = SpanQueue(limit: 3 * size)
         for _ in 0..<5 { queue.add(self.batch(1)) }
@@ -44,21 +44,21 @@ import Testing
         let message = queue.take(now: 0)
         for _ in 0..<2 { queue.add(self.batch(1)) }
         // Requeued spans are older than those added in the meantime.
-        queue.settle(message, .postponed(seconds: nil), now: 0)
+        queue.complete(message, .retryable(seconds: nil), now: 0)
         #expect(queue.counts.dropped == 4 && queue.take(now: 100).count == 3)
         queue.limit = 0
         queue.add(self.batch(1))
         #expect(queue.isEmpty && queue.counts.dropped == 5)
     }
 
-    @Test func pauses_grow_unless_the_collector_names_one() {
+    @Test func backoff_grows_unless_retry_after_is_given() {
         var queue = SpanQueue(limit: 1 << 20)
         queue.add(self.batch(1))
         var (now, pauses) = (0.0, [Double]())
         for outcome in [nil, nil, nil, 30, nil, 0, 100_000] as [Int?] {
             let message = queue.take(now: now)
             #expect(message.count == 1)
-            queue.settle(message, .postponed(seconds: outcome), now: now)
+            queue.complete(message, .retryable(seconds: outcome), now: now)
             let began = now
             while queue.take(now: now).isEmpty { now += 0.5 }
             pauses.append(now - began)
@@ -67,16 +67,16 @@ import Testing
         #expect(pauses == [1, 2, 4, 30, 16, 0, 600])
     }
 
-    @Test func answers_mean_what_the_standard_says() {
+    @Test func responses_are_classified_per_otlp() {
         // ExportTraceServiceResponse { partial_success { rejected_spans: 2, error_message: "old" } }
         let part: [UInt8] = [0x0A, 7, 0x08, 2, 0x12, 3, 0x6F, 0x6C, 0x64]
-        #expect(SpanQueue.Outcome(status: 200, retryAfter: nil, body: part) == .taken(refused: 2))
+        #expect(SpanQueue.Outcome(status: 200, retryAfter: nil, body: part) == .accepted(rejected: 2))
         #expect(OTLPPartialSuccess(part).reason == "old")
-        #expect(SpanQueue.Outcome(status: 200, retryAfter: nil, body: Array("{}".utf8)) == .taken(refused: 0))
-        #expect(SpanQueue.Outcome(status: 429, retryAfter: "7", body: []) == .postponed(seconds: 7))
-        #expect(SpanQueue.Outcome(status: 503, retryAfter: "soon", body: []) == .postponed(seconds: nil))
+        #expect(SpanQueue.Outcome(status: 200, retryAfter: nil, body: Array("{}".utf8)) == .accepted(rejected: 0))
+        #expect(SpanQueue.Outcome(status: 429, retryAfter: "7", body: []) == .retryable(seconds: 7))
+        #expect(SpanQueue.Outcome(status: 503, retryAfter: "soon", body: []) == .retryable(seconds: nil))
         for status in [301, 400, 401, 404, 413, 500] {
-            #expect(SpanQueue.Outcome(status: status, retryAfter: "7", body: []) == .refused)
+            #expect(SpanQueue.Outcome(status: status, retryAfter: "7", body: []) == .rejected)
         }
     }
 }

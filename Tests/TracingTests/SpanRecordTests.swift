@@ -41,7 +41,7 @@ import Testing
 
     /// Records a span and returns its decoded message.
     private func span(of parent: TraceContext?, _ fill: (inout SpanRecord) -> Void) -> Message {
-        let context = SpanSampler(share: SpanSampler.whole).begin(parent: parent, wish: nil, random: (4, 5, 6))
+        let context = SpanSampler(share: SpanSampler.rateScale).begin(parent: parent, forced: nil, random: (4, 5, 6))
         var record = Array("a=b".utf8).withUnsafeBytes { state in
             SpanRecord(context, parent: parent, state: parent == nil ? nil : state)
         }
@@ -54,7 +54,7 @@ import Testing
         return Message(Message(batch.bytes).all(2).first ?? [])
     }
 
-    @Test func a_span_has_its_place_its_times_and_its_status() {
+    @Test func a_span_has_its_ids_times_and_status() {
         let span = self.span(of: Self.parent) { _ in }
         #expect(span.all(1) == [[0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2]])
         #expect(span.all(2) == [[0, 0, 0, 0, 0, 0, 0, 4]] && span.all(4) == [[0, 0, 0, 0, 0, 0, 0, 3]])
@@ -89,8 +89,8 @@ import Testing
         #expect(kept == members.prefix(16).joined(separator: ","))
     }
 
-    @Test func a_span_that_nobody_sees_leaves_nothing() {
-        let context = SpanSampler(share: 0).begin(parent: nil, wish: nil, random: (4, 5, 6))
+    @Test func an_unsampled_span_records_nothing() {
+        let context = SpanSampler(share: 0).begin(parent: nil, forced: nil, random: (4, 5, 6))
         var record = SpanRecord(context, parent: nil)
         record.add("a", "b")
         record.add("a", 1)
@@ -100,12 +100,12 @@ import Testing
         #expect(batch == SpanBatch())
     }
 
-    @Test func a_message_has_its_sender_and_all_spans() {
+    @Test func an_export_request_has_the_resource_and_all_spans() {
         var batch = SpanBatch()
         for number in 1...300 {
-            let context = SpanSampler(share: SpanSampler.whole).begin(
+            let context = SpanSampler(share: SpanSampler.rateScale).begin(
                 parent: nil,
-                wish: nil,
+                forced: nil,
                 random: (UInt64(number), 5, 6)
             )
             var record = SpanRecord(context, parent: nil)

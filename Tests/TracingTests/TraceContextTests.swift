@@ -10,13 +10,13 @@ import Testing
 
     private func written(_ context: TraceContext) -> String {
         var text = ""
-        context.withText { text = String(decoding: $0, as: UTF8.self) }
+        context.withHeaderValue { text = String(decoding: $0, as: UTF8.self) }
         return text
     }
 
-    @Test func a_field_is_read_and_written_again() throws {
+    @Test func a_header_round_trips() throws {
         let context = try #require(self.read(Self.valid))
-        #expect(context.traceText == "4bf92f3577b34da6a3ce929d0e0e4736" && context.spanText == "00f067aa0ba902b7")
+        #expect(context.traceIDHex == "4bf92f3577b34da6a3ce929d0e0e4736" && context.spanIDHex == "00f067aa0ba902b7")
         #expect(context.isSampled && self.written(context) == Self.valid)
         let other = try #require(self.read(Self.valid.replacing("-01", with: "-02")))
         #expect(!other.isSampled && self.written(other).hasSuffix("-02"))
@@ -41,35 +41,35 @@ import Testing
 
     private static func zeros(_ count: Int) -> String { String(repeating: "0", count: count) }
 
-    @Test func a_sampler_takes_its_share() {
+    @Test func a_sampler_meets_its_rate() {
         var random = FuzzInputGenerator(seed: 1)
         func share(_ millionths: Int) -> Double {
             let sampler = SpanSampler(share: millionths)
             let sampled = (0..<20_000).count { _ in
-                sampler.begin(parent: nil, wish: nil, random: (random.next(), random.next(), random.next())).isSampled
+                sampler.begin(parent: nil, forced: nil, random: (random.next(), random.next(), random.next())).isSampled
             }
             return Double(sampled) / 20_000
         }
-        #expect(share(0) == 0 && share(SpanSampler.whole) == 1)
+        #expect(share(0) == 0 && share(SpanSampler.rateScale) == 1)
         #expect(abs(share(100_000) - 0.1) < 0.01)
     }
 
-    @Test func the_edges_of_a_share_are_exact() {
-        let all = SpanSampler(share: SpanSampler.whole)
-        #expect(all.begin(parent: nil, wish: nil, random: (1, 0, 0)).isSampled)
+    @Test func rates_of_zero_and_one_are_exact() {
+        let all = SpanSampler(share: SpanSampler.rateScale)
+        #expect(all.begin(parent: nil, forced: nil, random: (1, 0, 0)).isSampled)
         let none = SpanSampler(share: 0)
-        #expect(!none.begin(parent: nil, wish: nil, random: (1, 0, .max)).isSampled)
+        #expect(!none.begin(parent: nil, forced: nil, random: (1, 0, .max)).isSampled)
     }
 
-    @Test func the_request_goes_before_its_parent_and_that_before_the_share() throws {
+    @Test func a_forced_decision_beats_the_parent_which_beats_the_rate() throws {
         let parent = try #require(self.read(Self.valid))
         let none = SpanSampler(share: 0)
-        let span = none.begin(parent: parent, wish: nil, random: (7, 8, 9))
-        #expect(span.isSampled && span.trace == parent.trace && span.spanText == "0000000000000007")
-        #expect(!none.begin(parent: parent, wish: false, random: (7, 8, 9)).isSampled)
-        #expect(none.begin(parent: nil, wish: true, random: (7, 8, 9)).isSampled)
+        let span = none.begin(parent: parent, forced: nil, random: (7, 8, 9))
+        #expect(span.isSampled && span.trace == parent.trace && span.spanIDHex == "0000000000000007")
+        #expect(!none.begin(parent: parent, forced: false, random: (7, 8, 9)).isSampled)
+        #expect(none.begin(parent: nil, forced: true, random: (7, 8, 9)).isSampled)
         // Zero is not a valid ID.
-        let zero = none.begin(parent: nil, wish: nil, random: (0, 0, 0))
+        let zero = none.begin(parent: nil, forced: nil, random: (0, 0, 0))
         #expect(self.read(self.written(zero)) == zero)
     }
 }

@@ -10,32 +10,32 @@ import Testing
 @Suite("Loading the configuration file from the host")
 struct ConfigurationFileTests {
     /// Writes files to a directory and loads its `apus.yaml`.
-    private func load(_ files: [String: String], in folder: borrowing PrivateDirectory) throws -> Configuration {
+    private func load(_ files: [String: String], in directory: borrowing PrivateDirectory) throws -> Configuration {
         for (name, text) in files {
-            try text.write(toFile: "\(folder.path)/\(name)", atomically: false, encoding: .utf8)
+            try text.write(toFile: "\(directory.path)/\(name)", atomically: false, encoding: .utf8)
         }
-        return try ConfigurationFile.load(path: "\(folder.path)/apus.yaml") { Issue.record("\($0)") }
+        return try ConfigurationFile.load(path: "\(directory.path)/apus.yaml") { Issue.record("\($0)") }
     }
 
     private struct NoDirectory: Error {}
 
-    private static func folder() throws -> PrivateDirectory {
-        guard let folder = PrivateDirectory() else { throw NoDirectory() }
-        return folder
+    private static func directory() throws -> PrivateDirectory {
+        guard let directory = PrivateDirectory() else { throw NoDirectory() }
+        return directory
     }
 
     private static func pool(_ name: String) -> String { "pools: {\(name): {backends: \"10.0.0.1:80\"}}\n" }
 
     @Test("includes are resolved relative to the file, in order, and reread on each load")
     func includes() throws {
-        let folder = try Self.folder()
+        let directory = try Self.directory()
         let files = [
             "apus.yaml": "include: part-*.yaml\nlisteners: {web: {address: \"127.0.0.1:0\", pool: a}}\n",
             "part-2.yaml": Self.pool("b"), "part-1.yaml": Self.pool("a"), ".part-0.yaml": "no YAML: [",
         ]
-        let first = try load(files, in: folder)
-        let changed = try load(["part-2.yaml": Self.pool("c")], in: folder)
-        let grown = try load(["part-3.yaml": Self.pool("d")], in: folder)
+        let first = try load(files, in: directory)
+        let changed = try load(["part-2.yaml": Self.pool("c")], in: directory)
+        let grown = try load(["part-3.yaml": Self.pool("d")], in: directory)
         #expect(first.pools.map(\.name) == ["a", "b"])
         #expect(changed.pools.map(\.name) == ["a", "c"])
         #expect(grown.pools.map(\.name) == ["a", "c", "d"])
@@ -43,12 +43,12 @@ struct ConfigurationFileTests {
 
     @Test("a symlink and its target count as one file")
     func links() throws {
-        let folder = try Self.folder()
-        let isLinked = symlink("apus.yaml", "\(folder.path)/part-1.yaml") == 0
+        let directory = try Self.directory()
+        let isLinked = symlink("apus.yaml", "\(directory.path)/part-1.yaml") == 0
         try #require(isLinked)
         let text = "include: part-*.yaml\nlisteners: {web: {address: \"127.0.0.1:0\", pool: a}}\n" + Self.pool("a")
         do {
-            _ = try load(["apus.yaml": text], in: folder)
+            _ = try load(["apus.yaml": text], in: directory)
             Issue.record("a circle was read")
         } catch let error as InvalidConfigurationError {
             #expect(error.lines.count == 1)
@@ -65,9 +65,9 @@ struct ConfigurationFileTests {
         ]
     )
     func foreign(text: String, program: String?) throws {
-        let folder = try Self.folder()
+        let directory = try Self.directory()
         do {
-            _ = try load(["apus.yaml": text], in: folder)
+            _ = try load(["apus.yaml": text], in: directory)
             Issue.record("it was read")
         } catch let error as InvalidConfigurationError {
             let line = try #require(error.lines.first)
@@ -78,10 +78,10 @@ struct ConfigurationFileTests {
 
     @Test("values are interpolated from files and environment variables")
     func texts() throws {
-        let folder = try Self.folder()
+        let directory = try Self.directory()
         let route = "{pool: a, request_headers: {set: {x-a: \"${file:token}\", x-b: \"${env:PATH}\"}}}"
         let text = "listeners: {web: {address: \"127.0.0.1:0\", routes: \(route)}}\n" + Self.pool("a")
-        let headers = try load(["apus.yaml": text, "token": "secret\n"], in: folder).listeners[0].routes[0]
+        let headers = try load(["apus.yaml": text, "token": "secret\n"], in: directory).listeners[0].routes[0]
             .requestHeaders
         let path = try #require(getenv("PATH"))
         #expect(headers.set.map(\.value) == ["secret", String(cString: path)])
@@ -89,11 +89,11 @@ struct ConfigurationFileTests {
 
     @Test("a FIFO without a writer is an error and does not block")
     func pipeWithoutWriter() throws {
-        let folder = try Self.folder()
-        let isMade = mkfifo("\(folder.path)/part-1.yaml", 0o600) == 0
+        let directory = try Self.directory()
+        let isMade = mkfifo("\(directory.path)/part-1.yaml", 0o600) == 0
         try #require(isMade)
         do {
-            _ = try load(["apus.yaml": "include: part-*.yaml\n" + Self.pool("a")], in: folder)
+            _ = try load(["apus.yaml": "include: part-*.yaml\n" + Self.pool("a")], in: directory)
             Issue.record("a pipe without content was read")
         } catch let error as InvalidConfigurationError {
             #expect(error.lines.contains { $0.contains("it is a pipe, and nobody writes to it") })
@@ -102,8 +102,8 @@ struct ConfigurationFileTests {
 
     @Test("a directory is rejected, and the error suggests a file in it")
     func directory() throws {
-        let folder = try Self.folder()
-        let path = folder.path
+        let directory = try Self.directory()
+        let path = directory.path
         #expect(
             throws: InvalidConfigurationError(["\(path):1:1: error: is a directory; name a file, such as \(path)/apus.yaml"])
         ) {

@@ -15,21 +15,21 @@ struct DrainMonitorTests {
     @Test("the whole cluster's count must stay zero for a while")
     func settles() {
         var wait = DrainMonitor()
-        #expect(wait.saw(backend(.draining, cluster: 3), now: .zero) == .waiting(inFlight: 3))
-        #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(1)) == .waiting(inFlight: 0))
-        #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(1.9)) == .waiting(inFlight: 0))
+        #expect(wait.observe(backend(.draining, cluster: 3), now: .zero) == .waiting(inFlight: 3))
+        #expect(wait.observe(backend(.draining, cluster: 0), now: .seconds(1)) == .waiting(inFlight: 0))
+        #expect(wait.observe(backend(.draining, cluster: 0), now: .seconds(1.9)) == .waiting(inFlight: 0))
         // A node learned of the drain late.
-        #expect(wait.saw(backend(.draining, cluster: 1), now: .seconds(1.95)) == .waiting(inFlight: 1))
-        #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(2)) == .waiting(inFlight: 0))
-        #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(2.9)) == .waiting(inFlight: 0))
-        #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(3)) == .idle)
+        #expect(wait.observe(backend(.draining, cluster: 1), now: .seconds(1.95)) == .waiting(inFlight: 1))
+        #expect(wait.observe(backend(.draining, cluster: 0), now: .seconds(2)) == .waiting(inFlight: 0))
+        #expect(wait.observe(backend(.draining, cluster: 0), now: .seconds(2.9)) == .waiting(inFlight: 0))
+        #expect(wait.observe(backend(.draining, cluster: 0), now: .seconds(3)) == .idle)
     }
 
     @Test("the local count applies even if the cluster count is zero")
-    func ownCount() {
+    func localCount() {
         var wait = DrainMonitor()
-        #expect(wait.saw(backend(.draining, local: 2, cluster: 0), now: .zero) == .waiting(inFlight: 2))
-        #expect(wait.saw(backend(.draining, local: 2, cluster: 0), now: .seconds(9)) == .waiting(inFlight: 2))
+        #expect(wait.observe(backend(.draining, local: 2, cluster: 0), now: .zero) == .waiting(inFlight: 2))
+        #expect(wait.observe(backend(.draining, local: 2, cluster: 0), now: .seconds(9)) == .waiting(inFlight: 2))
     }
 
     @Test("a backend with sticky sessions is never idle")
@@ -37,36 +37,36 @@ struct DrainMonitorTests {
         var wait = DrainMonitor()
         var kept = backend(.draining, cluster: 0)
         kept.keepsSessions = true
-        #expect(wait.saw(kept, now: .zero) == .waiting(inFlight: 0))
-        #expect(wait.saw(kept, now: .seconds(9)) == .waiting(inFlight: 0))
+        #expect(wait.observe(kept, now: .zero) == .waiting(inFlight: 0))
+        #expect(wait.observe(kept, now: .seconds(9)) == .waiting(inFlight: 0))
         kept.keepsSessions = false
-        #expect(wait.saw(kept, now: .seconds(10)) == .waiting(inFlight: 0))
-        #expect(wait.saw(kept, now: .seconds(11)) == .idle)
+        #expect(wait.observe(kept, now: .seconds(10)) == .waiting(inFlight: 0))
+        #expect(wait.observe(kept, now: .seconds(11)) == .idle)
     }
 
     @Test("an unreachable or suspected member prevents success")
-    func unheard() {
+    func unreachableMember() {
         let gone = UnreachableMembers([.fixture("a", isOwn: true), .fixture("z", .dead, gone: 5)], .fixture())
         let suspected = UnreachableMembers([.fixture("a", isOwn: true), .fixture("z", .suspect)], .fixture())
         let whole = UnreachableMembers([.fixture("a", isOwn: true), .fixture("z")], .fixture())
         var wait = DrainMonitor()
         let idle = backend(.draining, cluster: 0)
-        #expect(wait.saw(idle, unheard: whole, now: .zero) == .waiting(inFlight: 0))
+        #expect(wait.observe(idle, unreachable: whole, now: .zero) == .waiting(inFlight: 0))
         // The member dies while the command waits.
-        #expect(wait.saw(idle, unheard: suspected, now: .seconds(1)) == .waiting(inFlight: 0))
-        #expect(wait.saw(idle, unheard: suspected, now: .seconds(5)) == .waiting(inFlight: 0))
-        #expect(wait.saw(idle, unheard: gone, now: .seconds(6)) == .waiting(inFlight: 0))
-        #expect(wait.saw(idle, unheard: gone, now: .seconds(7)) == .unheard(gone.failure ?? ""))
+        #expect(wait.observe(idle, unreachable: suspected, now: .seconds(1)) == .waiting(inFlight: 0))
+        #expect(wait.observe(idle, unreachable: suspected, now: .seconds(5)) == .waiting(inFlight: 0))
+        #expect(wait.observe(idle, unreachable: gone, now: .seconds(6)) == .waiting(inFlight: 0))
+        #expect(wait.observe(idle, unreachable: gone, now: .seconds(7)) == .unreachable(gone.failure ?? ""))
         // The member returns, and has yet to learn of the drain.
-        #expect(wait.saw(idle, unheard: whole, now: .seconds(8)) == .waiting(inFlight: 0))
-        #expect(wait.saw(idle, unheard: whole, now: .seconds(10)) == .waiting(inFlight: 0))
-        #expect(wait.saw(idle, unheard: whole, now: .seconds(11)) == .idle)
+        #expect(wait.observe(idle, unreachable: whole, now: .seconds(8)) == .waiting(inFlight: 0))
+        #expect(wait.observe(idle, unreachable: whole, now: .seconds(10)) == .waiting(inFlight: 0))
+        #expect(wait.observe(idle, unreachable: whole, now: .seconds(11)) == .idle)
     }
 
     @Test("waiting ends if the backend is removed or undrained")
     func ends() {
         var wait = DrainMonitor()
-        #expect(wait.saw(nil, now: .zero) == .ended("is gone from the configuration"))
-        #expect(wait.saw(backend(.up, cluster: 0), now: .zero) == .ended("is not draining any more"))
+        #expect(wait.observe(nil, now: .zero) == .ended("is gone from the configuration"))
+        #expect(wait.observe(backend(.up, cluster: 0), now: .zero) == .ended("is not draining any more"))
     }
 }

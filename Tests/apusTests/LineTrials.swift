@@ -11,16 +11,16 @@ import Testing
 struct LineParsingFuzzTests {
     @Test("demo lines round-trip, and mutated lines do not crash")
     func demo() async throws {
-        try await tryInputs(1_000) { maker in
+        try await checkProperty(1_000) { maker in
             var report = DemoBackendReport()
             (report.requests, report.failures) = (maker.below(1 << 40), maker.below(9))
             report.samples = (0..<maker.below(4)).map { .init(moment: $0, inFlight: maker.below(99)) }
             try #require(DemoBackendReport(line: report.line) == report)
             var load = LoadResults()
-            (load.broken, load.p99, load.answersByNode) = (maker.below(9), maker.below(1 << 40), [maker.below(9)])
+            (load.broken, load.p99, load.responsesByNode) = (maker.below(9), maker.below(1 << 40), [maker.below(9)])
             try #require(LoadResults(line: load.line) == load)
             let orders = [
-                LoadGeneratorCommand.ports([1 + maker.below(65_535)]), .kill(maker.below(9)), .back(1, port: 80), .rate(9),
+                LoadGeneratorCommand.ports([1 + maker.below(65_535)]), .kill(maker.below(9)), .restarted(1, port: 80), .rate(9),
                 .window, .end,
             ]
             let order = maker.element(orders)
@@ -38,20 +38,20 @@ struct LineParsingFuzzTests {
     func units() async throws {
         var template = Array("/tmp/apus-units-XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)
-        let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        let path = "\(folder)/a.socket"
+        let directory = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        let path = "\(directory)/a.socket"
         defer {
             unlink(path)
-            rmdir(folder)
+            rmdir(directory)
         }
         let unit =
             "[Socket]\nListenStream=80\nListenStream = [::1]:81\nFileDescriptorName=web\nListenStream=/run/a.sock\n"
         let pieces = ["\n", "=", "ListenStream=", "ListenStream=\n", "99999", "-1", ":", "%t/x", "@a", "\r", "#"]
-        try await tryInputs(200) { maker in
+        try await checkProperty(200) { maker in
             let file = try #require(fopen(path, "w"))
             fputs(maker.mutated(unit, pieces: pieces).filter { $0 != "\0" }, file)
             fclose(file)
-            for endpoint in SocketUnits(in: [folder]).sockets.values.joined() {
+            for endpoint in SocketUnits(in: [directory]).sockets.values.joined() {
                 guard case .ip(_, let port) = endpoint else { continue }
                 try #require((0...65_535).contains(port), "\(endpoint)")
             }

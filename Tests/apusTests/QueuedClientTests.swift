@@ -36,11 +36,11 @@ struct BacklogRejectorTests {
     }
 
     /// Reads from a connection until it closes.
-    private func answer(to client: CInt) -> String {
+    private func response(to client: CInt) -> String {
         defer { close(client) }
-        var (answer, buffer) = ([UInt8](), [UInt8](repeating: 0, count: 4_096))
-        while case let count = recv(client, &buffer, buffer.count, 0), count > 0 { answer += buffer.prefix(count) }
-        return String(decoding: answer, as: UTF8.self)
+        var (response, buffer) = ([UInt8](), [UInt8](repeating: 0, count: 4_096))
+        while case let count = recv(client, &buffer, buffer.count, 0), count > 0 { response += buffer.prefix(count) }
+        return String(decoding: response, as: UTF8.self)
     }
 
     @Test("HTTP clients get 503, and other clients are disconnected")
@@ -49,13 +49,13 @@ struct BacklogRejectorTests {
         let silent = try self.client(address, saying: "")
         let web = try self.client(address, saying: "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
         let secure = try self.client(address, saying: "\u{16}\u{3}\u{1}")
-        BacklogRejector([listener]).refuse()
-        let answer = self.answer(to: web)
-        #expect(answer.hasPrefix("HTTP/1.1 503 Service Unavailable\r\n"))
-        let parts = answer.split(separator: "\r\n\r\n", maxSplits: 1)
+        BacklogRejector([listener]).rejectAll()
+        let response = self.response(to: web)
+        #expect(response.hasPrefix("HTTP/1.1 503 Service Unavailable\r\n"))
+        let parts = response.split(separator: "\r\n\r\n", maxSplits: 1)
         #expect(parts.last?.utf8.count == 23 && parts.first?.contains("Content-Length: 23\r\n") == true)
-        #expect(self.answer(to: secure).isEmpty)
-        #expect(self.answer(to: silent).isEmpty)
+        #expect(self.response(to: secure).isEmpty)
+        #expect(self.response(to: silent).isEmpty)
     }
 
     @Test("a node with an invalid configuration responds to queued clients before it exits")
@@ -66,7 +66,7 @@ struct BacklogRejectorTests {
         let words = "exec \(try RunningDemo.program()) run /nowhere/apus.yaml"
         let process = self.run("export LISTEN_FDS=1 LISTEN_PID=$$; \(words)", passing: listener)
         #expect(process == 78)
-        #expect(self.answer(to: web).hasPrefix("HTTP/1.1 503 "))
+        #expect(self.response(to: web).hasPrefix("HTTP/1.1 503 "))
     }
 
     /// Runs a script in a shell that has a socket as descriptor 3, where systemd passes the first one; returns its exit status.

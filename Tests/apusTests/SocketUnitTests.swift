@@ -17,62 +17,62 @@ struct SocketUnitTests {
     func units() throws {
         var template = Array("/tmp/apus-units-XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)
-        let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        let folders = ["health.socket.d", "apus.target.wants", "later"].map { "\(folder)/\($0)" }
-        for folder in folders { try #require(mkdir(folder, 0o700) == 0) }
+        let directory = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        let directories = ["health.socket.d", "apus.target.wants", "later"].map { "\(directory)/\($0)" }
+        for directory in directories { try #require(mkdir(directory, 0o700) == 0) }
         let files = [
-            "\(folder)/health.socket", "\(folder)/plain.socket", "\(folders[0])/port.conf",
-            "\(folders[1])/apus@1.service", "\(folders[1])/apus@3.service", "\(folders[2])/plain.socket",
+            "\(directory)/health.socket", "\(directory)/plain.socket", "\(directories[0])/port.conf",
+            "\(directories[1])/apus@1.service", "\(directories[1])/apus@3.service", "\(directories[2])/plain.socket",
         ]
         defer {
             for file in files { unlink(file) }
-            for folder in folders + [folder] { rmdir(folder) }
+            for directory in directories + [directory] { rmdir(directory) }
         }
         for file in files { try self.write("", to: file) }
-        #expect(SocketUnits(in: [folder]).highestInstance == 3)
+        #expect(SocketUnits(in: [directory]).highestInstance == 3)
         try self.write("[Socket]\nListenStream=9902\nFileDescriptorName=health\n", to: files[0])
         try self.write("[Socket]\nListenStream = 127.0.0.1:81\nListenStream=/run/a.sock\n", to: files[1])
-        #expect(SocketUnits(in: [folder]).sockets["health"] == [.ip("::", port: 9_902)])
-        let plain = SocketUnits(in: [folder]).sockets["plain.socket"]
+        #expect(SocketUnits(in: [directory]).sockets["health"] == [.ip("::", port: 9_902)])
+        let plain = SocketUnits(in: [directory]).sockets["plain.socket"]
         #expect(plain == [.ip("127.0.0.1", port: 81), .unix("/run/a.sock")])
         try self.write("[Socket]\nListenStream=\nListenStream=[::1]:9000\n", to: files[2])
-        #expect(SocketUnits(in: [folder]).sockets["health"] == [.ip("::1", port: 9_000)])
+        #expect(SocketUnits(in: [directory]).sockets["health"] == [.ip("::1", port: 9_000)])
         try self.write("[Socket]\nListenStream=82\n", to: files[5])
-        #expect(SocketUnits(in: [folder, folders[2]]).sockets["plain.socket"] == [.ip("::", port: 82)])
+        #expect(SocketUnits(in: [directory, directories[2]]).sockets["plain.socket"] == [.ip("::", port: 82)])
         #expect(SocketUnits(in: []).sockets["health"] == [.ip("::", port: 9_902)])
         #expect(SocketUnits(in: []).highestInstance == 1)
     }
 
     @Test("the port for HTTP/3 is held only where its unit is enabled")
     func http3() throws {
-        guard let folder = PrivateDirectory() else {
+        guard let directory = PrivateDirectory() else {
             Issue.record("no folder")
             return
         }
-        #expect(SocketUnits(in: [folder.path]).datagramNames == nil)
-        try self.write("", to: "\(folder.path)/apus@.service")
+        #expect(SocketUnits(in: [directory.path]).datagramNames == nil)
+        try self.write("", to: "\(directory.path)/apus@.service")
         try self.write(
             "[Socket]\nListenDatagram=443\nFileDescriptorName=https\n",
-            to: "\(folder.path)/apus-http3.socket"
+            to: "\(directory.path)/apus-http3.socket"
         )
-        #expect(SocketUnits(in: [folder.path]).datagramNames == [])
-        try #require(mkdir("\(folder.path)/sockets.target.wants", 0o700) == 0)
-        try self.write("", to: "\(folder.path)/sockets.target.wants/apus-http3.socket")
-        #expect(SocketUnits(in: [folder.path]).datagramNames == ["https"])
+        #expect(SocketUnits(in: [directory.path]).datagramNames == [])
+        try #require(mkdir("\(directory.path)/sockets.target.wants", 0o700) == 0)
+        try self.write("", to: "\(directory.path)/sockets.target.wants/apus-http3.socket")
+        #expect(SocketUnits(in: [directory.path]).datagramNames == ["https"])
     }
 
     @Test("the port for HTTPS is held only where its unit is enabled")
     func https() throws {
-        guard let folder = PrivateDirectory() else {
+        guard let directory = PrivateDirectory() else {
             Issue.record("no folder")
             return
         }
-        #expect(SocketUnits(in: [folder.path]).sockets["https"] != nil)
-        try self.write("[Socket]\nListenStream=443\nFileDescriptorName=https\n", to: "\(folder.path)/apus-https.socket")
-        #expect(SocketUnits(in: [folder.path]).sockets["https"] == nil)
-        let wants = "\(folder.path)/sockets.target.wants"
+        #expect(SocketUnits(in: [directory.path]).sockets["https"] != nil)
+        try self.write("[Socket]\nListenStream=443\nFileDescriptorName=https\n", to: "\(directory.path)/apus-https.socket")
+        #expect(SocketUnits(in: [directory.path]).sockets["https"] == nil)
+        let wants = "\(directory.path)/sockets.target.wants"
         try #require(mkdir(wants, 0o700) == 0)
         try self.write("", to: "\(wants)/apus-https.socket")
-        #expect(SocketUnits(in: [folder.path]).sockets["https"] == [.ip("::", port: 443)])
+        #expect(SocketUnits(in: [directory.path]).sockets["https"] == [.ip("::", port: 443)])
     }
 }

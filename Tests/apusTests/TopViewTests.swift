@@ -20,7 +20,7 @@ struct TopViewTests {
             inFlight: inFlight,
             requestsPerSecond: rate,
             ageSeconds: 0.2,
-            isOwn: name == "lb-1"
+            isLocal: name == "lb-1"
         )
     }
 
@@ -34,12 +34,12 @@ struct TopViewTests {
 
     private func overview(_ backends: [BackendReport], members: [MemberReport] = []) -> ClusterOverview {
         var (pool, overview) = (PoolReport(), ClusterOverview())
-        let traffic = TrafficStats(requestsPerSecond: 1_234.5, failuresPerSecond: 12.3, inFlight: 7, slowest: 0.0234)
+        let traffic = TrafficStats(requestsPerSecond: 1_234.5, failuresPerSecond: 12.3, inFlight: 7, p99: 0.0234)
         (pool.name, pool.traffic, pool.backends) = ("api", traffic, backends)
         (overview.node, overview.members) = ("lb-1", members)
         if !members.isEmpty {
             overview.cluster = ClusterStatus(name: "blue", keyID: "1f2e", insecure: false, joined: true)
-            overview.silent = ["lb-2"]
+            overview.unresponsive = ["lb-2"]
         }
         (overview.report.traffic, overview.report.pools) = (traffic, [pool])
         return overview
@@ -51,7 +51,7 @@ struct TopViewTests {
             member("lb-1", .alive, inFlight: 4, rate: 99.6), member("lb-2", .suspect, inFlight: 6, rate: 50),
             member("lb-3", .dead, inFlight: 0, rate: 1_000),
         ]
-        let busy = TrafficStats(requestsPerSecond: 1_000, failuresPerSecond: 0.5, inFlight: 5, slowest: 1.25)
+        let busy = TrafficStats(requestsPerSecond: 1_000, failuresPerSecond: 0.5, inFlight: 5, p99: 1.25)
         let lines = TopView(overview([backend("one", .up, busy), backend("two", .down)], members: members)).lines
         #expect(
             lines.map(\.text) == [
@@ -82,7 +82,7 @@ struct TopViewTests {
     @Test("long values wrap instead of being truncated", arguments: [80, 132])
     func long(columns: Int) {
         let name = "app-7d9f8b6c5d-x2x9z.default.svc.cluster.example.com:8000"
-        let busy = TrafficStats(requestsPerSecond: 9_999_999, failuresPerSecond: 9_999_999, inFlight: 65_535, slowest: 60)
+        let busy = TrafficStats(requestsPerSecond: 9_999_999, failuresPerSecond: 9_999_999, inFlight: 65_535, p99: 60)
         var down = backend(name, .down, busy)
         down.down?.reason = String(repeating: "certificate is for another name ", count: 5)
         let lines = TopView(overview([down]), columns: columns).lines.map(\.text)

@@ -25,7 +25,7 @@ extension MemberReport {
             ageSeconds: age,
             goneSeconds: gone,
             tcpOnly: isTCPOnly,
-            isOwn: isOwn
+            isLocal: isOwn
         )
     }
 }
@@ -55,27 +55,27 @@ struct UnreachableMembersTests {
 
     @Test("live and departed members cause no warning")
     func nothing() {
-        for unheard in [
+        for unreachable in [
             UnreachableMembers([own, .fixture("b"), .fixture("c", .left, gone: 3)], .fixture()),
             UnreachableMembers([own], .fixture(hasCluster: false)), UnreachableMembers([own], .fixture(cutOff: nil)),
         ] {
-            #expect(unheard.warnings == [] && unheard.failure == nil && unheard.doubtful == [])
+            #expect(unreachable.warnings == [] && unreachable.failure == nil && unreachable.suspected == [])
         }
     }
 
     @Test("a recently lost member fails a wait, and a long-lost one does not")
     func dead() {
-        let unheard = UnreachableMembers(
+        let unreachable = UnreachableMembers(
             [own, .fixture("b", .dead, gone: 599), .fixture("c", .dead, gone: 600), .fixture("d", .dead, age: nil)],
             .fixture()
         )
         let recent = "b, unreachable for 9m 59s"
         let remedy = "It will sync when it returns; if it is gone for good: apus members forget b"
-        #expect(unheard.failure == "could not reach \(recent), which may still be sending requests. \(remedy)")
-        #expect(unheard.warnings.first == "not notified: \(recent). \(remedy)")
-        #expect(unheard.warningOfOld == Array(unheard.warnings.dropFirst()))
+        #expect(unreachable.failure == "could not reach \(recent), which may still be sending requests. \(remedy)")
+        #expect(unreachable.warnings.first == "not notified: \(recent). \(remedy)")
+        #expect(unreachable.presumedGoneWarnings == Array(unreachable.warnings.dropFirst()))
         #expect(
-            unheard.warningOfOld.first?.hasPrefix("not notified, presumed gone: c, unreachable for 10m 0s; d. ")
+            unreachable.presumedGoneWarnings.first?.hasPrefix("not notified, presumed gone: c, unreachable for 10m 0s; d. ")
                 == true
         )
         #expect(UnreachableMembers([own, .fixture("c", .dead, gone: 600)], .fixture()).failure == nil)
@@ -84,13 +84,13 @@ struct UnreachableMembersTests {
     @Test("with an older release, the age of the last report is used")
     func older() {
         #expect(UnreachableMembers([own, .fixture("b", .dead, age: 20)], .fixture(cutOff: nil)).recent.map(\.name) == ["b"])
-        #expect(UnreachableMembers([own, .fixture("b", .dead, age: 900)], .fixture(cutOff: nil)).old.map(\.name) == ["b"])
+        #expect(UnreachableMembers([own, .fixture("b", .dead, age: 900)], .fixture(cutOff: nil)).presumedGone.map(\.name) == ["b"])
     }
 
     @Test("a long list of lost members is truncated")
     func many() {
         let dead = (0..<150).map { MemberReport.fixture("m\($0)", .dead, gone: 4_000) }
-        let line = UnreachableMembers([own] + dead, .fixture()).warningOfOld.first ?? ""
+        let line = UnreachableMembers([own] + dead, .fixture()).presumedGoneWarnings.first ?? ""
         #expect(line.contains("; and 145 more. ") && line.count < 400)
     }
 
@@ -108,11 +108,11 @@ struct UnreachableMembersTests {
     @Test("a member silent since the override is suspected")
     func silent() {
         let members = [own, .fixture("b", age: 1.5), .fixture("c", age: 0.1), .fixture("d", age: 3, isTCPOnly: true)]
-        #expect(UnreachableMembers(members, .fixture(), since: 1).doubtful == ["b"])
-        #expect(UnreachableMembers(members, .fixture(), since: 2).doubtful == [])
-        #expect(UnreachableMembers(members, .fixture()).doubtful == [])
+        #expect(UnreachableMembers(members, .fixture(), since: 1).suspected == ["b"])
+        #expect(UnreachableMembers(members, .fixture(), since: 2).suspected == [])
+        #expect(UnreachableMembers(members, .fixture()).suspected == [])
         // In a large cluster, load reports are relayed indirectly.
         let crowd = (0..<70).map { MemberReport.fixture("m\($0)", age: 20) }
-        #expect(UnreachableMembers(members + crowd, .fixture(), since: 1).doubtful == [])
+        #expect(UnreachableMembers(members + crowd, .fixture(), since: 1).suspected == [])
     }
 }

@@ -3,7 +3,7 @@ import HTTPWire
 
 /// Heads of requests.
 enum SampleHead {
-    static let limits = HeadLimits(headerSize: 65_536, headerFields: 200)
+    static let limits = HeadLimits(headerSize: 65_536, headerCount: 200)
 
     static let small = Array("GET /tiny HTTP/1.1\r\nHost: bench.example\r\n\r\n".utf8)
 

@@ -13,18 +13,18 @@ package struct OIDCSealer: Sendable {
     /// Distinguishes this OIDC client's sessions from others.
     ///
     /// Equal on all nodes.
-    package let mark: String
+    package let clientFingerprint: String
     /// One key deriver per secret.
     ///
     /// The first is used for sealing.
-    private let codes: [HMACSHA256]
+    private let keyDerivers: [HMACSHA256]
 
     package init(secrets: [SymmetricKey], client: Route.OIDC.Client) {
         // Include the lifetime, so that a route with short sessions rejects cookies issued for long ones.
-        let parts = [client.issuer, client.id, "\(client.lifetime.components.seconds)"] + client.scopes.sorted()
+        let parts = [client.issuer, client.id, "\(client.sessionLifetime.components.seconds)"] + client.scopes.sorted()
         let purpose = Array(parts.joined(separator: "\n").utf8)
-        mark = Base64.text(of: Array(SHA256.hash(purpose).prefix(6)), as: .url)
-        codes = secrets.map {
+        clientFingerprint = Base64.text(of: Array(SHA256.hash(purpose).prefix(6)), as: .url)
+        keyDerivers = secrets.map {
             HMACSHA256(key: HKDFSHA256.key(from: $0, salt: Array("apus openid 1".utf8), info: purpose, count: 32))
         }
     }
@@ -36,10 +36,10 @@ package struct OIDCSealer: Sendable {
         -> [UInt8]
     {
         let salt = random.bytes(Self.saltSize)
-        let sealed = codes.first.flatMap { code in
+        let sealed = keyDerivers.first.flatMap { code in
             AES256GCM.seal(
                 Packer.bytes(value),
-                key: SymmetricKey(data: code.code(of: salt)),
+                key: SymmetricKey(data: code.authenticationCode(of: salt)),
                 nonce: Self.nonce,
                 authenticating: Array(context.utf8)
             )
@@ -50,8 +50,8 @@ package struct OIDCSealer: Sendable {
     /// Decrypts a value; nil if it was tampered with or sealed with another key or context.
     package func open<Value: Packable>(_ type: Value.Type, _ text: [UInt8], context: String) -> Value? {
         guard let bytes = Base64.decode(text, as: .url) else { return nil }
-        for code in codes {
-            let key = SymmetricKey(data: code.code(of: Array(bytes.prefix(Self.saltSize))))
+        for code in keyDerivers {
+            let key = SymmetricKey(data: code.authenticationCode(of: Array(bytes.prefix(Self.saltSize))))
             let plain = AES256GCM.open(
                 bytes.dropFirst(Self.saltSize),
                 key: key,
@@ -84,18 +84,18 @@ package struct OIDCLoginAttempt: Packable, Sendable, Equatable {
 
     private var secret: [UInt8] = []
     /// The start time in Unix milliseconds.
-    package private(set) var began: UInt64 = 0
+    package private(set) var startedAt: UInt64 = 0
     /// The originally requested path and query.
     package var target = ""
 
     package init() {}
 
     package init(target: String, now: UInt64, using random: inout some RandomNumberGenerator) {
-        (secret, began, self.target) = (random.bytes(32), now, target)
+        (secret, startedAt, self.target) = (random.bytes(32), now, target)
     }
 
     private func derived(_ purpose: String) -> [UInt8] {
-        HMACSHA256(key: SymmetricKey(data: secret)).code(of: Array(purpose.utf8))
+        HMACSHA256(key: SymmetricKey(data: secret)).authenticationCode(of: Array(purpose.utf8))
     }
 
     /// The PKCE code verifier (RFC 7636).
@@ -110,7 +110,7 @@ package struct OIDCLoginAttempt: Packable, Sendable, Equatable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.data(&secret)
-        packer.number(&began)
-        packer.text(&target)
+        packer.number(&startedAt)
+        packer.string(&target)
     }
 }

@@ -13,23 +13,23 @@ package struct OIDCTokenResponse: Sendable, Equatable {
 
     /// Parses a token endpoint response.
     package init(status: Int, body: [UInt8]) throws(OIDCError) {
-        let answer = JWTValue.object(body)
-        guard status == 200, let answer, answer["error"] == nil else {
-            let code = answer?["error"]?.text.map(OIDCError.code)
+        let response = JWTValue.object(body)
+        guard status == 200, let response, response["error"] == nil else {
+            let code = response?["error"]?.string.map(OIDCError.sanitizedCode)
             let text = "the provider returned status \(status)" + (code.map { ": \($0)" } ?? "")
             // Dex reports an expired token as `invalid_request`. A wrong client secret is not a user error.
-            let isOfPerson = [
+            let isUserError = [
                 "invalid_grant", "invalid_request", "access_denied", "token_inactive", "interaction_required",
             ].contains(code)
-            throw isOfPerson && status < 500 && status != 429 ? .refused(text) : .unavailable(text)
+            throw isUserError && status < 500 && status != 429 ? .rejected(text) : .unavailable(text)
         }
         func token(_ name: String) -> String? {
-            answer[name]?.text.flatMap { !$0.isEmpty && $0.utf8.allSatisfy { (0x20..<0x7F).contains($0) } ? $0 : nil }
+            response[name]?.string.flatMap { !$0.isEmpty && $0.utf8.allSatisfy { (0x20..<0x7F).contains($0) } ? $0 : nil }
         }
         // A token of an unknown type must not be used (RFC 6749 section 7.1).
         let isBearer = (token("token_type") ?? "bearer").lowercased() == "bearer"
         (id, access, refresh) = (token("id_token"), isBearer ? token("access_token") : nil, token("refresh_token"))
-        lifetime = answer["expires_in"].flatMap { $0.number ?? $0.text.flatMap(Double.init) }.flatMap {
+        lifetime = response["expires_in"].flatMap { $0.number ?? $0.string.flatMap(Double.init) }.flatMap {
             $0 > 0 ? $0 : nil
         }
     }
@@ -43,31 +43,31 @@ package struct OIDCTokenResponse: Sendable, Equatable {
     ///   - now: The Unix time in seconds.
     /// - Returns: The token's claims.
     /// - Throws: The reason the token is rejected.
-    package func identity(keys: JWKSet, client: Route.OIDC.Client, for session: OIDCSession, now: Int)
+    package func verifiedClaims(keys: JWKSet, client: Route.OIDC.Client, for session: OIDCSession, now: Int)
         throws(OIDCError)
         -> Claims
     {
-        guard let id else { throw .refused("the provider has sent no ID token") }
+        guard let id else { throw .rejected("the provider has sent no ID token") }
         let claims: Claims
         do throws(JWTError) {
             let rules = JWTValidationRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
             claims = try VerifiedJWT(Array(id.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
             // A provider may sign with a new key before all its servers publish it.
-            throw error == .unknownKey ? .unavailable(error.text) : .refused(error.text)
+            throw error == .unknownKey ? .unavailable(error.message) : .rejected(error.message)
         }
-        guard claims["exp"]?.number != nil, claims["sub"]?.text?.isEmpty == false, let issued = claims["iat"]?.number
+        guard claims["exp"]?.number != nil, claims["sub"]?.string?.isEmpty == false, let issued = claims["iat"]?.number
         else {
-            throw .refused("the ID token lacks a sub, exp or iat claim")
+            throw .rejected("the ID token lacks a sub, exp or iat claim")
         }
-        guard issued <= Double(now + 60) else { throw .refused(JWTError.notYetValid.text) }
-        guard claims["azp"].map({ $0.text == client.id }) ?? (claims["aud"]?.texts.count == 1) else {
-            throw .refused("the token was issued to another client")
+        guard issued <= Double(now + 60) else { throw .rejected(JWTError.notYetValid.message) }
+        guard claims["azp"].map({ $0.string == client.id }) ?? (claims["aud"]?.strings.count == 1) else {
+            throw .rejected("the token was issued to another client")
         }
         // A refreshed ID token may omit the nonce (section 12.2).
-        let nonce = claims["nonce"]?.text ?? ""
+        let nonce = claims["nonce"]?.string ?? ""
         guard nonce == session.nonce || nonce.isEmpty && session.revision > 0 else {
-            throw .refused("the ID token's nonce does not match this login")
+            throw .rejected("the ID token's nonce does not match this login")
         }
         return claims
     }
@@ -110,11 +110,11 @@ package struct OIDCSession: Packable, Sendable {
     /// Updates the session with new tokens.
     ///
     /// Nil `claims` keeps the existing ones.
-    package mutating func take(_ tokens: OIDCTokenResponse, claims new: Claims?, now: UInt64) throws(OIDCError) {
+    package mutating func apply(_ tokens: OIDCTokenResponse, claims new: Claims?, now: UInt64) throws(OIDCError) {
         let expiry = new?["exp"]?.number.map { $0 - Double(now / 1_000) }
         if var new {
-            if let former = Claims(json: claims), former["sub"] != new["sub"] {
-                throw .refused("the token's subject does not match the session")
+            if let previous = Claims(json: claims), previous["sub"] != new["sub"] {
+                throw .rejected("the token's subject does not match the session")
             }
             for name in Self.tokenClaims { new.values[name] = nil }
             claims = new.json
@@ -129,7 +129,7 @@ package struct OIDCSession: Packable, Sendable {
 
     /// The candidate cookie contents, largest first: the session without the ID token (needed only for logout), then
     /// just a reference.
-    package var forms: [Self] {
+    package var cookieVariants: [Self] {
         var (shorter, reference) = (self, self)
         shorter.idToken = ""
         (reference.idToken, reference.refreshToken, reference.claims) = ("", "", [])
@@ -144,7 +144,7 @@ package struct OIDCSession: Packable, Sendable {
         packer.number(&refreshTimes.due)
         packer.number(&refreshTimes.late)
         packer.data(&claims)
-        packer.text(&refreshToken)
-        packer.text(&idToken)
+        packer.string(&refreshToken)
+        packer.string(&idToken)
     }
 }

@@ -6,7 +6,7 @@ package struct CORSRules: Sendable, Equatable {
     /// The CORS response headers.
     ///
     /// They are stripped from backend responses when the proxy handles CORS.
-    package static let fieldNames = [
+    package static let headerNames = [
         "access-control-allow-origin", "access-control-allow-credentials", "access-control-expose-headers",
         "access-control-allow-methods", "access-control-allow-headers", "access-control-max-age",
     ]
@@ -15,7 +15,7 @@ package struct CORSRules: Sendable, Equatable {
     private let origins: [OriginPattern]?
     private let methods: [String]
     private let headers: [String]
-    private let exposed: [String]
+    private let exposedHeaders: [String]
     private let allowsCredentials: Bool
     private let maxAge: Int?
 
@@ -32,25 +32,25 @@ package struct CORSRules: Sendable, Equatable {
         origins: [OriginPattern]?,
         methods: [String] = [],
         headers: [String] = [],
-        exposed: [String] = [],
+        exposedHeaders: [String] = [],
         allowsCredentials: Bool = false,
         maxAge: Int? = nil
     ) {
         self.origins = origins
         self.methods = methods
         self.headers = headers
-        self.exposed = exposed
+        self.exposedHeaders = exposedHeaders
         self.allowsCredentials = allowsCredentials && origins != nil
         self.maxAge = maxAge
     }
 
     /// The CORS headers for a response to a request with this optional `Origin`.
-    package func answer(to origin: [UInt8]?) -> [Line] {
-        var lines = allowance(for: origin)
+    package func responseHeaders(to origin: [UInt8]?) -> [Line] {
+        var lines = allowOriginHeaders(for: origin)
         let isAllowed = !lines.isEmpty
         if origins != nil { lines.append(("Vary", "Origin")) }
-        if isAllowed, !exposed.isEmpty {
-            lines.append(("Access-Control-Expose-Headers", exposed.joined(separator: ", ")))
+        if isAllowed, !exposedHeaders.isEmpty {
+            lines.append(("Access-Control-Expose-Headers", exposedHeaders.joined(separator: ", ")))
         }
         return lines
     }
@@ -63,7 +63,7 @@ package struct CORSRules: Sendable, Equatable {
     ///   - names: Its `Access-Control-Request-Headers`, if any.
     /// - Returns: The headers. If they do not allow the request, the browser does not send it.
     package func preflight(from origin: [UInt8], for method: [UInt8], with names: [UInt8]?) -> [Line] {
-        var lines = allowance(for: origin)
+        var lines = allowOriginHeaders(for: origin)
         if !lines.isEmpty {
             let wanted = String(decoding: method, as: UTF8.self)
             lines.append(("Access-Control-Allow-Methods", methods.isEmpty ? wanted : methods.joined(separator: ", ")))
@@ -78,9 +78,9 @@ package struct CORSRules: Sendable, Equatable {
         return lines
     }
 
-    private func allowance(for origin: [UInt8]?) -> [Line] {
+    private func allowOriginHeaders(for origin: [UInt8]?) -> [Line] {
         guard let origins else { return [("Access-Control-Allow-Origin", "*")] }
-        guard let origin, origins.contains(where: { $0.covers(origin) }) else { return [] }
+        guard let origin, origins.contains(where: { $0.matches(origin) }) else { return [] }
         let allowed: Line = ("Access-Control-Allow-Origin", String(decoding: origin, as: UTF8.self))
         return allowsCredentials ? [allowed, ("Access-Control-Allow-Credentials", "true")] : [allowed]
     }

@@ -9,20 +9,20 @@ package struct PasswordTable: Sendable, Equatable {
         /// The problem and its remedy.
         ///
         /// Contains no secrets.
-        package let text: String
+        package let message: String
     }
 
     /// The result of checking credentials.
     package enum CheckResult: Sendable, Equatable {
         /// The password is correct.
-        case right
+        case valid
         case wrongPassword
         case unknownUser
     }
 
     private var hashes: [String: PasswordHash] = [:]
     /// Checked for unknown users, so that timing does not reveal which users exist.
-    private var substitute: PasswordHash?
+    private var decoyHash: PasswordHash?
 
     package init() {}
 
@@ -40,13 +40,13 @@ package struct PasswordTable: Sendable, Equatable {
             }
             let parts = line.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
             guard parts.count > 1, !parts[0].isEmpty else {
-                throw ParseError(line: number + 1, text: "must be NAME:HASH, as htpasswd and apus passwd write it")
+                throw ParseError(line: number + 1, message: "must be NAME:HASH, as htpasswd and apus passwd write it")
             }
             let name = String(decoding: parts[0], as: UTF8.self)
             guard let hash = PasswordHash(String(decoding: parts[1], as: UTF8.self)) else {
                 throw ParseError(
                     line: number + 1,
-                    text: "invalid password hash for user \(name.prefix(64).debugDescription); "
+                    message: "invalid password hash for user \(name.prefix(64).debugDescription); "
                         + "regenerate it with apus passwd or htpasswd -B"
                 )
             }
@@ -59,7 +59,7 @@ package struct PasswordTable: Sendable, Equatable {
     /// An existing user keeps their password.
     package mutating func add(_ name: String, _ hash: PasswordHash) {
         if hashes[name] == nil { hashes[name] = hash }
-        substitute = substitute ?? hash
+        decoyHash = decoyHash ?? hash
     }
 
     /// Merges two tables.
@@ -81,10 +81,10 @@ package struct PasswordTable: Sendable, Equatable {
     /// This can be slow, depending on the hash algorithm.
     package func check(_ credentials: BasicCredentials) -> CheckResult {
         guard let hash = hashes[credentials.user] else {
-            _ = substitute?.matches(credentials.password)
+            _ = decoyHash?.matches(credentials.password)
             return .unknownUser
         }
-        return hash.matches(credentials.password) ? .right : .wrongPassword
+        return hash.matches(credentials.password) ? .valid : .wrongPassword
     }
 }
 

@@ -11,7 +11,7 @@ package struct PasswordHash: Sendable, Hashable {
         /// `$apr1$`, Apache's own form of MD5.
         case apache
         /// LDAP's `{SHA}` and `{SSHA}`.
-        case directory(digest: [UInt8], salt: [UInt8])
+        case ldapSHA(digest: [UInt8], salt: [UInt8])
         /// `{PLAIN}`: the password itself.
         case plain
     }
@@ -28,27 +28,27 @@ package struct PasswordHash: Sendable, Hashable {
 
     private static func kind(of text: String) -> Kind? {
         if text.hasPrefix("{PLAIN}") { return .plain }
-        for (mark, isSalted) in [("{SHA}", false), ("{SSHA}", true)] where text.hasPrefix(mark) {
-            guard let bytes = Base64.decode(Array(text.utf8.dropFirst(mark.utf8.count))),
+        for (scheme, isSalted) in [("{SHA}", false), ("{SSHA}", true)] where text.hasPrefix(scheme) {
+            guard let bytes = Base64.decode(Array(text.utf8.dropFirst(scheme.utf8.count))),
                 isSalted ? bytes.count > SHA1.byteCount : bytes.count == SHA1.byteCount
             else { return nil }
-            return .directory(
+            return .ldapSHA(
                 digest: Array(bytes.prefix(SHA1.byteCount)),
                 salt: Array(bytes.dropFirst(SHA1.byteCount))
             )
         }
-        if text.hasPrefix(ApacheMD5Hash.mark) { return ApacheMD5Hash.isWhole(text) ? .apache : nil }
-        return isWhole(text) ? .system : nil
+        if text.hasPrefix(ApacheMD5Hash.magic) { return ApacheMD5Hash.isWellFormed(text) ? .apache : nil }
+        return isCompleteCryptHash(text) ? .system : nil
     }
 
     /// Whether `text` is a complete crypt(3) hash.
     ///
     /// A truncated one would silently reject every password.
-    private static func isWhole(_ text: String) -> Bool {
+    private static func isCompleteCryptHash(_ text: String) -> Bool {
         // Count the characters after the last `$`. DES hashes have no `$`.
         let digits = text.utf8.reversed().prefix { $0 != UInt8(ascii: "$") }.count
-        for (mark, length) in [("$2a$", 53), ("$2b$", 53), ("$2x$", 53), ("$2y$", 53), ("$1$", 22), ("$5$", 43)]
-        where text.hasPrefix(mark) {
+        for (scheme, length) in [("$2a$", 53), ("$2b$", 53), ("$2x$", 53), ("$2y$", 53), ("$1$", 22), ("$5$", 43)]
+        where text.hasPrefix(scheme) {
             return digits == length
         }
         if text.hasPrefix("$6$") { return digits == 86 }
@@ -61,16 +61,16 @@ package struct PasswordHash: Sendable, Hashable {
         // C functions would truncate the password at a NUL.
         guard !password.contains(0) else { return false }
         switch kind {
-        case .system: return areEqual(Self.systemHash(password, setting: text), Array(text.utf8))
-        case .apache: return areEqual(ApacheMD5Hash.make(password, as: text), Array(text.utf8))
-        case .directory(let digest, let salt): return areEqual(SHA1.hash(password + salt), digest)
+        case .system: return constantTimeEqual(Self.systemHash(password, setting: text), Array(text.utf8))
+        case .apache: return constantTimeEqual(ApacheMD5Hash.make(password, as: text), Array(text.utf8))
+        case .ldapSHA(let digest, let salt): return constantTimeEqual(SHA1.hash(password + salt), digest)
         case .plain:
-            return areEqual(SHA256.hash(password), SHA256.hash(Array(text.utf8.dropFirst("{PLAIN}".utf8.count))))
+            return constantTimeEqual(SHA256.hash(password), SHA256.hash(Array(text.utf8.dropFirst("{PLAIN}".utf8.count))))
         }
     }
 
     /// The number of random bytes that a new hash needs.
-    package static let randomCount = 16
+    package static let saltSize = 16
 
     /// Creates a bcrypt hash, like `htpasswd -B`.
     ///
@@ -80,7 +80,7 @@ package struct PasswordHash: Sendable, Hashable {
     ///   - random: ``saltSize`` random bytes.
     /// - Returns: Nil if the cost is not in 4...31.
     package static func make(_ password: [UInt8], cost: Int, random: [UInt8]) -> PasswordHash? {
-        guard (4...31).contains(cost), random.count == randomCount else { return nil }
+        guard (4...31).contains(cost), random.count == saltSize else { return nil }
         var setting = [CChar](repeating: 0, count: 192)
         let bytes = random.map { CChar(truncatingIfNeeded: $0) }
         guard crypt_gensalt_rn("$2y$", UInt(cost), bytes, CInt(bytes.count), &setting, CInt(setting.count)) != nil

@@ -6,7 +6,7 @@ package struct Claims: Sendable, Equatable {
     /// The maximum size of a claim header.
     ///
     /// Servers allow 8 KiB per line, and some only that much for the whole head.
-    static let fieldSizeMax = 4_096
+    static let headerSizeMax = 4_096
 
     var values: [String: JWTValue]
 
@@ -36,12 +36,12 @@ package struct Claims: Sendable, Equatable {
         var others = others.values
         // `email_verified` applies only to the address it came with.
         if let email = values["email"], email != others["email"] { others["email_verified"] = nil }
-        return Claims(values.merging(others) { own, _ in own })
+        return Claims(values.merging(others) { actual, _ in actual })
     }
 
     /// The user's display name; empty if no claim provides one.
     package var name: String {
-        ["email", "preferred_username", "sub"].lazy.compactMap { self[$0]?.fieldText }.first ?? ""
+        ["email", "preferred_username", "sub"].lazy.compactMap { self[$0]?.headerValue }.first ?? ""
     }
 
     /// The lowercase email address, only if verified.
@@ -49,28 +49,28 @@ package struct Claims: Sendable, Equatable {
     /// Some providers let users enter any address.
     private var verifiedEmail: String? {
         guard
-            ["email_verified", "xms_edov"].contains(where: { self[$0] == .truth(true) || self[$0] == .text("true") }),
-            let email = self["email"]?.text, email.utf8.allSatisfy({ $0 < 0x80 })
+            ["email_verified", "xms_edov"].contains(where: { self[$0] == .bool(true) || self[$0] == .string("true") }),
+            let email = self["email"]?.string, email.utf8.allSatisfy({ $0 < 0x80 })
         else { return nil }
         return email.lowercased()
     }
 
     /// Whether the claims satisfy the route's `allow` rules.
-    package func meet(_ signIn: Route.OIDC) -> Bool {
+    package func satisfy(_ settings: Route.OIDC) -> Bool {
         func has(_ claim: String, oneOf wanted: [String]) -> Bool {
-            let own =
-                if case .list(let list)? = self[claim] { list.compactMap(\.fieldText) } else {
-                    [self[claim]?.fieldText ?? ""]
+            let actual =
+                if case .list(let list)? = self[claim] { list.compactMap(\.headerValue) } else {
+                    [self[claim]?.headerValue ?? ""]
                 }
             // Compare bytes: Swift's string equality would conflate canonically equivalent names.
             return wanted.isEmpty
-                || own.contains { one in wanted.contains { !$0.isEmpty && $0.utf8.elementsEqual(one.utf8) } }
+                || actual.contains { one in wanted.contains { !$0.isEmpty && $0.utf8.elementsEqual(one.utf8) } }
         }
         let email = verifiedEmail ?? ""
         let domain = email.lastIndex(of: "@").map { String(email[$0...].dropFirst()) } ?? ""
-        return signIn.allowed.isEmpty
-            || signIn.allowed.contains { rule in
-                has(signIn.groupsClaim, oneOf: rule.groups)
+        return settings.allowRules.isEmpty
+            || settings.allowRules.contains { rule in
+                has(settings.groupsClaim, oneOf: rule.groups)
                     && (rule.emails.isEmpty || !email.isEmpty && rule.emails.contains(email))
                     && (rule.domains.isEmpty || rule.domains.contains(domain))
                     && rule.claims.allSatisfy { has($0, oneOf: $1) }
@@ -80,24 +80,24 @@ package struct Claims: Sendable, Equatable {
     /// The claim headers for the backend.
     ///
     /// Oversized lists are truncated, keeping values named in the rules first.
-    package func fields(for signIn: Route.OIDC) -> [(name: String, value: [UInt8])] {
-        let named = Set(signIn.allowed.flatMap { $0.groups + $0.claims.values.joined() })
+    package func headers(for settings: Route.OIDC) -> [(name: String, value: [UInt8])] {
+        let named = Set(settings.allowRules.flatMap { $0.groups + $0.claims.values.joined() })
         // An unverified email address could belong to anyone.
-        let isUnverified = [.truth(false), .text("false")].contains(self["email_verified"])
-        return signIn.claimHeaders.compactMap { header in
+        let isUnverified = [.bool(false), .string("false")].contains(self["email_verified"])
+        return settings.claimHeaders.compactMap { header in
             if header.value == "email", isUnverified { return nil }
             guard case .list(let list)? = self[header.value] else {
-                return self[header.value]?.fieldText.flatMap {
-                    $0.utf8.count <= Self.fieldSizeMax ? (header.name, Array($0.utf8)) : nil
+                return self[header.value]?.headerValue.flatMap {
+                    $0.utf8.count <= Self.headerSizeMax ? (header.name, Array($0.utf8)) : nil
                 }
             }
             // Escape commas so that a group named `a,admins` is not read as two.
-            let texts = list.compactMap { $0.fieldText?.replacing(",", with: "%2C") }
-            let isLong = texts.reduce(0) { $0 + $1.utf8.count + 1 } > Self.fieldSizeMax
+            let texts = list.compactMap { $0.headerValue?.replacing(",", with: "%2C") }
+            let isLong = texts.reduce(0) { $0 + $1.utf8.count + 1 } > Self.headerSizeMax
             var value: [UInt8] = []
             let ordered = isLong ? texts.filter(named.contains) + texts.filter { !named.contains($0) } : texts
             for text in ordered
-            where value.count + text.utf8.count < Self.fieldSizeMax {
+            where value.count + text.utf8.count < Self.headerSizeMax {
                 value += (value.isEmpty ? text : "," + text).utf8
             }
             return (header.name, value)

@@ -7,7 +7,7 @@ package struct JWKSet: Sendable, Equatable {
     /// An error in a JWKS document.
     package struct ParseError: Error, Equatable {
         /// The problem and its remedy.
-        package let text: String
+        package let message: String
     }
 
     /// A key with its ID and algorithm.
@@ -24,18 +24,18 @@ package struct JWKSet: Sendable, Equatable {
     /// Reads a set, or a single key; keys of unsupported types are left out.
     package init(document: [UInt8]) throws(ParseError) {
         guard let object = JWTValue.object(document) else {
-            throw ParseError(text: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
+            throw ParseError(message: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
         }
         let listed: [JWTValue]
         switch object["keys"] {
         case .list(let values)?: listed = values
         case nil where object["kty"] != nil: listed = [.object(object)]
-        default: throw ParseError(text: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
+        default: throw ParseError(message: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
         }
         keys = listed.compactMap(Self.key)
         guard !keys.isEmpty else {
             throw ParseError(
-                text:
+                message:
                     "has no public key of a supported type: RSA of 2048 bits or more, EC on P-256, P-384 or "
                     + "P-521, or Ed25519"
             )
@@ -43,30 +43,30 @@ package struct JWKSet: Sendable, Equatable {
     }
 
     private static func key(_ value: JWTValue) -> Key? {
-        guard case .object(let object) = value, ["sig", nil].contains(object["use"]?.text),
-            let key = key(object), key.isSound
+        guard case .object(let object) = value, ["sig", nil].contains(object["use"]?.string),
+            let key = key(object), key.hasAcceptableSize
         else { return nil }
-        let algorithm = object["alg"]?.text
+        let algorithm = object["alg"]?.string
         let known = algorithm.flatMap(SignatureAlgorithm.init)
         // A key for an unsupported algorithm must not be used with another one.
         guard algorithm == nil || known != nil else { return nil }
-        return Key(key: key, name: object["kid"]?.text, algorithm: known)
+        return Key(key: key, name: object["kid"]?.string, algorithm: known)
     }
 
     private static func key(_ object: [String: JWTValue]) -> VerifyingKey? {
         func bytes(_ name: String) -> [UInt8]? {
-            object[name]?.text.flatMap { Base64.decode(Array($0.utf8), as: .url) }
+            object[name]?.string.flatMap { Base64.decode(Array($0.utf8), as: .url) }
         }
-        switch object["kty"]?.text {
+        switch object["kty"]?.string {
         case "RSA":
             guard let modulus = bytes("n"), let exponent = bytes("e") else { return nil }
             return .rsa(modulus: modulus, exponent: exponent)
         case "EC":
-            guard let curve = object["crv"]?.text.flatMap(VerifyingKey.Curve.init), let x = bytes("x"),
+            guard let curve = object["crv"]?.string.flatMap(VerifyingKey.Curve.init), let x = bytes("x"),
                 let y = bytes("y"), x.count == curve.size, y.count == curve.size
             else { return nil }
             return .curve(curve, point: x + y)
-        case "OKP" where object["crv"]?.text == "Ed25519": return bytes("x").map(VerifyingKey.ed25519)
+        case "OKP" where object["crv"]?.string == "Ed25519": return bytes("x").map(VerifyingKey.ed25519)
         default: return nil
         }
     }

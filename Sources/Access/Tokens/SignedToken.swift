@@ -9,26 +9,26 @@ package enum JWTError: Error, Sendable, Equatable, CaseIterable {
     /// The token is not a valid JWT.
     case malformed
     /// The token is unsigned or uses an unsupported algorithm.
-    case algorithm
+    case unsupportedAlgorithm
     /// The token's key ID is not in the key set.
     case unknownKey
-    case signature
+    case invalidSignature
     case expired
     case notYetValid
-    case issuer
-    case audience
+    case wrongIssuer
+    case wrongAudience
 
     /// A description for logs.
-    package var text: String {
+    package var message: String {
         switch self {
         case .malformed: "the token is not a valid JWT"
-        case .algorithm: "the token's signature algorithm is not supported"
+        case .unsupportedAlgorithm: "the token's signature algorithm is not supported"
         case .unknownKey: "the token's key ID is unknown"
-        case .signature: "the token's signature is invalid"
+        case .invalidSignature: "the token's signature is invalid"
         case .expired: "the token has expired"
         case .notYetValid: "the token is not valid yet"
-        case .issuer: "the token's issuer does not match"
-        case .audience: "the token's audience does not match"
+        case .wrongIssuer: "the token's issuer does not match"
+        case .wrongAudience: "the token's audience does not match"
         }
     }
 }
@@ -75,8 +75,8 @@ package struct VerifiedJWT: Sendable, Equatable {
             // Extensions that a recipient must understand (RFC 7515 section 4.1.11); none is supported.
             head["crit"] == nil
         else { throw .malformed }
-        guard let algorithm = head["alg"]?.text.flatMap(SignatureAlgorithm.init) else { throw .algorithm }
-        let name = head["kid"]?.text
+        guard let algorithm = head["alg"]?.string.flatMap(SignatureAlgorithm.init) else { throw .unsupportedAlgorithm }
+        let name = head["kid"]?.string
         let candidates = keys.keys.filter { name == nil || $0.name == nil || $0.name == name }
         guard !candidates.isEmpty else { throw .unknownKey }
         let signed = Array(text.prefix(parts[0].count + 1 + parts[1].count))
@@ -84,7 +84,7 @@ package struct VerifiedJWT: Sendable, Equatable {
             (candidate.algorithm == nil || candidate.algorithm == algorithm)
                 && candidate.key.isValid(signature, of: signed, by: algorithm)
         }
-        guard isSigned else { throw .signature }
+        guard isSigned else { throw .invalidSignature }
         guard let claims = JWTValue.object(payload) else { throw .malformed }
         self.claims = Claims(claims)
         expiry = claims["exp"]?.number
@@ -97,10 +97,10 @@ package struct VerifiedJWT: Sendable, Equatable {
         // A non-numeric expiry counts as expired.
         if let value = claims["exp"], value.number.map({ $0 + leeway <= now }) ?? true { throw .expired }
         if let value = claims["nbf"], value.number.map({ $0 - leeway > now }) ?? true { throw .notYetValid }
-        if !rules.issuers.isEmpty, !rules.issuers.contains(claims["iss"]?.text ?? "") { throw .issuer }
+        if !rules.issuers.isEmpty, !rules.issuers.contains(claims["iss"]?.string ?? "") { throw .wrongIssuer }
         if !rules.audiences.isEmpty {
-            let audiences = claims["aud"]?.texts ?? []
-            guard rules.audiences.contains(where: { audiences.contains($0) }) else { throw .audience }
+            let audiences = claims["aud"]?.strings ?? []
+            guard rules.audiences.contains(where: { audiences.contains($0) }) else { throw .wrongAudience }
         }
     }
 

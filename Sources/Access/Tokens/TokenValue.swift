@@ -4,9 +4,9 @@ import FoundationEssentials
 /// A JSON value in a JWT or JWK Set.
 package enum JWTValue: Sendable, Equatable, Codable {
     case none
-    case truth(Bool)
+    case bool(Bool)
     case number(Double)
-    case text(String)
+    case string(String)
     case list([JWTValue])
     case object([String: JWTValue])
 
@@ -14,10 +14,10 @@ package enum JWTValue: Sendable, Equatable, Codable {
         let value = try decoder.singleValueContainer()
         if value.decodeNil() {
             self = .none
-        } else if let text = try? value.decode(String.self) {
-            self = .text(text)
-        } else if let truth = try? value.decode(Bool.self) {
-            self = .truth(truth)
+        } else if let string = try? value.decode(String.self) {
+            self = .string(string)
+        } else if let bool = try? value.decode(Bool.self) {
+            self = .bool(bool)
         } else if let number = try? value.decode(Double.self) {
             self = .number(number)
         } else if let list = try? value.decode([JWTValue].self) {
@@ -31,9 +31,9 @@ package enum JWTValue: Sendable, Equatable, Codable {
         var container = encoder.singleValueContainer()
         switch self {
         case .none: try container.encodeNil()
-        case .truth(let truth): try container.encode(truth)
+        case .bool(let bool): try container.encode(bool)
         case .number(let number): try container.encode(number)
-        case .text(let text): try container.encode(text)
+        case .string(let string): try container.encode(string)
         case .list(let list): try container.encode(list)
         case .object(let object): try container.encode(object)
         }
@@ -46,30 +46,30 @@ package enum JWTValue: Sendable, Equatable, Codable {
     }
 
     /// The value if it is a string.
-    package var text: String? { if case .text(let text) = self { text } else { nil } }
+    package var string: String? { if case .string(let string) = self { string } else { nil } }
 
     /// The value if it is a number.
     var number: Double? { if case .number(let number) = self { number } else { nil } }
 
     /// The strings in a list, or a single string as a list.
-    var texts: [String] {
+    var strings: [String] {
         switch self {
-        case .text(let text): [text]
-        case .list(let values): values.compactMap(\.text)
+        case .string(let string): [string]
+        case .list(let values): values.compactMap(\.string)
         default: []
         }
     }
 
     /// The value formatted for a header, with lists joined by commas; nil for null and objects.
-    package var fieldText: String? {
+    package var headerValue: String? {
         switch self {
         case .none, .object: nil
-        case .truth(let truth): "\(truth)"
+        case .bool(let bool): "\(bool)"
         case .number(let number): number == number.rounded() && abs(number) < 1e15 ? "\(Int(number))" : "\(number)"
-        case .text(let text):
+        case .string(let string):
             // Replace control characters to prevent header injection.
-            String(String.UnicodeScalarView(text.unicodeScalars.map { $0.value < 0x20 || $0.value == 0x7F ? " " : $0 }))
-        case .list(let values): values.compactMap(\.fieldText).joined(separator: ",")
+            String(String.UnicodeScalarView(string.unicodeScalars.map { $0.value < 0x20 || $0.value == 0x7F ? " " : $0 }))
+        case .list(let values): values.compactMap(\.headerValue).joined(separator: ",")
         }
     }
 }

@@ -10,13 +10,13 @@ import NIOCore
 /// Confined to the control event loop.
 final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// Nanoseconds per event loop iteration that may be spent starting checks.
-    private static let share: UInt64 = 6_000_000
+    private static let iterationBudget: UInt64 = 6_000_000
     /// A deadline missed by more than this many nanoseconds counts as a process stall.
-    private static let lateness: UInt64 = 100_000_000
+    private static let stallThreshold: UInt64 = 100_000_000
     /// Nanoseconds between batches of checks.
     ///
     /// A check started alone needs more than twice the CPU time of a batched one.
-    private static let step: UInt64 = 40_000_000
+    private static let batchInterval: UInt64 = 40_000_000
     /// Checks with a shorter delay than this are not batched.
     private static let shortestDelay = Duration.seconds(1)
 
@@ -25,13 +25,13 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// The number of process stalls detected.
     ///
     /// A check that times out during a stall says nothing about its backend.
-    private(set) var pauses = 0
+    private(set) var stallCount = 0
     private var waiting = CircularBuffer<HealthChecker>()
     /// When the first check of the current event loop iteration started, if any has.
-    private var turnBegan: UInt64?
+    private var iterationStart: UInt64?
     private let eventLoop: any EventLoop
     /// Retains the scheduler while checks are queued, because the timer wheel does not.
-    private var running: HealthCheckScheduler?
+    private var retainedSelf: HealthCheckScheduler?
 
     /// Checks that are due and have not begun.
     var waitingCount: Int { self.waiting.count }
@@ -43,39 +43,39 @@ final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     }
 
     /// Returns the time to add to `delay` to align a check with the next batch.
-    static func wait(after delay: Duration, now: UInt64) -> Duration {
+    static func batchingDelay(after delay: Duration, now: UInt64) -> Duration {
         guard delay >= self.shortestDelay else { return .zero }
-        return .nanoseconds(Int64(self.step - (now &+ delay.nanoseconds) % self.step))
+        return .nanoseconds(Int64(self.batchInterval - (now &+ delay.nanoseconds) % self.batchInterval))
     }
 
     /// Starts a check now, or queues it behind the checks already waiting.
     func begin(_ checker: HealthChecker) {
         if self.waiting.isEmpty, self.hasTime { return checker.begin() }
         self.waiting.append(checker)
-        if self.running == nil { self.goOnSoon() }
+        if self.retainedSelf == nil { self.scheduleNextBatch() }
     }
 
     /// Counts a stall if a timer fired much later than `due`.
-    func served(due: UInt64, now: UInt64) { if now > due &+ Self.lateness { self.pauses += 1 } }
+    func recordDeadline(due: UInt64, now: UInt64) { if now > due &+ Self.stallThreshold { self.stallCount += 1 } }
 
     override func deadlineReached(now: UInt64) {
         // Start at least one check, even if the budget is used up.
         repeat { self.waiting.popFirst()?.begin() } while !self.waiting.isEmpty && self.hasTime
-        if self.waiting.isEmpty { self.running = nil } else { self.goOnSoon() }
+        if self.waiting.isEmpty { self.retainedSelf = nil } else { self.scheduleNextBatch() }
     }
 
-    private func goOnSoon() {
-        self.running = self
+    private func scheduleNextBatch() {
+        self.retainedSelf = self
         self.timers.set(self, now: NIODeadline.now().uptimeNanoseconds, after: 0)
     }
 
     /// Whether more checks may start in this event loop iteration.
     private var hasTime: Bool {
         let now = NIODeadline.now().uptimeNanoseconds
-        if let turnBegan = self.turnBegan { return now &- turnBegan < Self.share }
-        self.turnBegan = now
+        if let iterationStart = self.iterationStart { return now &- iterationStart < Self.iterationBudget }
+        self.iterationStart = now
         let pace = NIOLoopBound(self, eventLoop: self.eventLoop)
-        self.eventLoop.execute { pace.value.turnBegan = nil }
+        self.eventLoop.execute { pace.value.iterationStart = nil }
         return true
     }
 }

@@ -20,38 +20,38 @@ struct HealthCheckProbe {
     let kind: HealthCheckStateMachine.Kind
     /// The bytes to send; nil when the backend is to send first, or nothing is exchanged.
     let request: ByteBuffer?
-    let answer: ExpectedResponse
-    let isCall: Bool
+    let expectedResponse: ExpectedResponse
+    let isGRPC: Bool
 
     /// Builds the probe for a backend.
     ///
     /// `body` is the content that the response body must contain.
     init(_ check: HealthCheck, to endpoint: Endpoint, expecting body: ExpectedBody?) {
-        self.isCall = if case .grpc = check.kind { true } else { false }
+        self.isGRPC = if case .grpc = check.kind { true } else { false }
         switch check.kind {
         case .tcp:
             self.kind = .tcp
             self.request = nil
-            self.answer = .none
+            self.expectedResponse = .none
         case .text(let send, let expected):
-            let status = HealthCheckHandler.statusOfText
+            let status = HealthCheckHandler.textMatchStatus
             self.kind = .http(expectedStatuses: [status...status])
             self.request = send.isEmpty ? nil : ByteBuffer(bytes: send)
-            self.answer = .text(expected)
+            self.expectedResponse = .text(expected)
         case .udp(let send, let expected):
             self.kind = .exchange
             self.request = ByteBuffer(bytes: send)
-            self.answer = .datagram(expected)
+            self.expectedResponse = .datagram(expected)
         case .grpc(let service):
             self.kind = .http(expectedStatuses: [200...200])
             self.request = GRPCHealthCodec.request(service: service)
-            self.answer = .response(HealthCheckResponseReader())
+            self.expectedResponse = .response(HealthCheckResponseReader())
         case .http(let request):
             self.kind = .http(expectedStatuses: request.expectedStatuses)
             self.request = request.bytes(to: endpoint.at(port: check.port))
-            self.answer = .response(
+            self.expectedResponse = .response(
                 HealthCheckResponseReader(
-                    isToHead: request.method == "HEAD",
+                    isHeadRequest: request.method == "HEAD",
                     body: body.map { ($0, statuses: request.expectedStatuses) }
                 )
             )
@@ -62,7 +62,7 @@ struct HealthCheckProbe {
 extension HealthCheck.Request {
     /// Serializes the request for a backend.
     fileprivate func bytes(to endpoint: Endpoint) -> ByteBuffer {
-        var head = "\(self.method) \(self.path) HTTP/1.1\r\nHost: \(self.host ?? endpoint.hostField)\r\n"
+        var head = "\(self.method) \(self.path) HTTP/1.1\r\nHost: \(self.host ?? endpoint.hostHeader)\r\n"
         if !self.headers.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
         for line in self.headers { head += "\(line.name): \(line.value)\r\n" }
         // Without Content-Length, servers reject these methods or wait for a body.

@@ -10,15 +10,15 @@ import NIOCore
 /// Confined to the control event loop.
 final class HealthCheckSockets: @unchecked Sendable {
     /// The polling intervals with and without recent events.
-    private static let pauses = (busy: TimeAmount.milliseconds(1), idle: TimeAmount.milliseconds(4))
+    private static let pollIntervals = (busy: TimeAmount.milliseconds(1), idle: TimeAmount.milliseconds(4))
 
     private let eventLoop: any EventLoop
     /// The socket loop, created on first use.
     private var loop: SocketLoop?
     /// The number of open connections.
     private var count = 0
-    private var isPlanned = false
-    private var isServing = false
+    private var isPollScheduled = false
+    private var isPolling = false
 
     init(eventLoop: any EventLoop) { self.eventLoop = eventLoop }
 
@@ -34,31 +34,31 @@ final class HealthCheckSockets: @unchecked Sendable {
         _ handler: HealthCheckHandler,
         opened: @escaping (Result<Connection, any Error>) -> Void
     ) -> Connection? {
-        guard let loop = self.loop ?? (try? SocketLoop.guest()) else { return nil }
+        guard let loop = self.loop ?? (try? SocketLoop.embedded()) else { return nil }
         self.loop = loop
         let connection = SocketConnection(to: address, on: loop)
-        connection.user = CheckConnectionDelegate(connection, handler, opened: opened) { self.count -= 1 }
+        connection.delegate = CheckConnectionDelegate(connection, handler, opened: opened) { self.count -= 1 }
         connection.read()
         self.count += 1
-        if !self.isPlanned { self.plan(after: Self.pauses.busy) }
+        if !self.isPollScheduled { self.schedulePoll(after: Self.pollIntervals.busy) }
         return connection
     }
 
     /// Handles pending socket events and returns whether there were any.
     @discardableResult
-    func serve() -> Bool {
-        guard let loop = self.loop, self.count > 0, !self.isServing else { return false }
-        self.isServing = true
-        defer { self.isServing = false }
-        return loop.serve()
+    func poll() -> Bool {
+        guard let loop = self.loop, self.count > 0, !self.isPolling else { return false }
+        self.isPolling = true
+        defer { self.isPolling = false }
+        return loop.pollOnce()
     }
 
-    private func plan(after pause: TimeAmount) {
-        self.isPlanned = true
-        self.eventLoop.scheduleTask(in: pause) {
-            let isBusy = self.serve()
-            self.isPlanned = false
-            if self.count > 0 { self.plan(after: isBusy ? Self.pauses.busy : Self.pauses.idle) }
+    private func schedulePoll(after delay: TimeAmount) {
+        self.isPollScheduled = true
+        self.eventLoop.scheduleTask(in: delay) {
+            let isBusy = self.poll()
+            self.isPollScheduled = false
+            if self.count > 0 { self.schedulePoll(after: isBusy ? Self.pollIntervals.busy : Self.pollIntervals.idle) }
         }
     }
 }

@@ -12,7 +12,7 @@ struct HealthCheckResponseReader {
         /// The response is not the expected one.
         ///
         /// The reason is nil if it is not valid HTTP.
-        case wrong(String?)
+        case invalid(String?)
     }
 
     /// The required body content and the statuses it applies to; nil accepts any body.
@@ -24,31 +24,31 @@ struct HealthCheckResponseReader {
     /// - Parameters:
     ///   - isHeadRequest: Whether the request's method is HEAD.
     ///   - body: The required body content and the statuses it applies to. Nil accepts any body.
-    init(isToHead: Bool = false, body: (ExpectedBody, statuses: [ClosedRange<Int>])? = nil) {
+    init(isHeadRequest: Bool = false, body: (ExpectedBody, statuses: [ClosedRange<Int>])? = nil) {
         self.expected = body.map { ($0.0, $0.statuses) }
-        self.reader = BufferedResponseReader(isToHead: isToHead, contentMax: ExpectedBody.sizeMax - 1, keepsFields: false)
+        self.reader = BufferedResponseReader(isHeadRequest: isHeadRequest, contentMax: ExpectedBody.sizeMax - 1, keepsHeaders: false)
     }
 
     mutating func read(_ arrived: ByteBuffer) -> Outcome {
         let before = self.reader.content.readableBytes
         let progress = self.reader.read(arrived)
-        guard let status = self.reader.status else { return progress == .failed ? .wrong(nil) : .incomplete }
+        guard let status = self.reader.status else { return progress == .failed ? .invalid(nil) : .incomplete }
         guard let expected = self.expected(at: status) else { return .status(status) }
-        if self.reader.content.withUnsafeReadableBytes({ expected.isFound(in: Self.part($0), from: before) }) {
+        if self.reader.content.withUnsafeReadableBytes({ expected.isFound(in: Self.searchedPrefix($0), from: before) }) {
             return .status(status)
         }
         switch progress {
         case .incomplete: return .incomplete
-        case .failed: return .wrong(nil)
-        case .complete, .tooLong: return self.judge(status, expected)
+        case .failed: return .invalid(nil)
+        case .complete, .tooLong: return self.evaluate(status, expected)
         }
     }
 
     func ended() -> Outcome {
         guard self.reader.ended() == .complete, let status = self.reader.status,
             let expected = self.expected(at: status)
-        else { return .wrong(nil) }
-        return self.judge(status, expected)
+        else { return .invalid(nil) }
+        return self.evaluate(status, expected)
     }
 
     /// Returns the body content required for this status, if any.
@@ -56,12 +56,12 @@ struct HealthCheckResponseReader {
         self.expected.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
     }
 
-    private func judge(_ status: Int, _ expected: ExpectedBody) -> Outcome {
-        self.reader.content.withUnsafeReadableBytes { expected.isIn(Self.part($0)) }
-            ? .status(status) : .wrong("status \(status), but not the expected body")
+    private func evaluate(_ status: Int, _ expected: ExpectedBody) -> Outcome {
+        self.reader.content.withUnsafeReadableBytes { expected.matches(Self.searchedPrefix($0)) }
+            ? .status(status) : .invalid("status \(status), but not the expected body")
     }
 
-    private static func part(_ body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    private static func searchedPrefix(_ body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: body.prefix(ExpectedBody.sizeMax))
     }
 }

@@ -8,7 +8,7 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
     /// The maximum UDP payload size in bytes.
-    private static let answerMax = 65_507
+    private static let responseMax = 65_507
 
     private let expected: [UInt8]
     private var ended: ((Bool?) -> Void)?
@@ -29,7 +29,7 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     ) -> EventLoopFuture<any Channel> {
         let handler = DatagramCheckHandler(expecting: bytes, ended: ended)
         return DatagramBootstrap(group: eventLoop)
-            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.answerMax))
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.responseMax))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(handler) }
             }
@@ -37,8 +37,8 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        let answer = self.unwrapInboundIn(data).data
-        self.end(answer.withUnsafeReadableBytes { $0.contains(self.expected) })
+        let response = self.unwrapInboundIn(data).data
+        self.end(response.withUnsafeReadableBytes { $0.contains(self.expected) })
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {

@@ -9,7 +9,7 @@ struct ExpectedBody: Sendable {
 
     private enum Content {
         case bytes([UInt8])
-        case expression(RegularExpression)
+        case regex(RegularExpression)
     }
 
     private let content: Content
@@ -22,7 +22,7 @@ struct ExpectedBody: Sendable {
         self.content =
             switch expected {
             case .bytes(let bytes): .bytes(bytes)
-            case .regex(let pattern): .expression(try RegularExpression(pattern, searches: true))
+            case .regex(let pattern): .regex(try RegularExpression(pattern, isUnanchored: true))
             }
     }
 
@@ -34,10 +34,10 @@ struct ExpectedBody: Sendable {
         return part.contains(bytes, from: start - bytes.count + 1)
     }
 
-    func isIn(_ body: UnsafeRawBufferPointer) -> Bool {
+    func matches(_ body: UnsafeRawBufferPointer) -> Bool {
         switch self.content {
         case .bytes(let bytes): body.contains(bytes)
-        case .expression(let expression): expression.matches(body, within: MatchBudget()) ?? false
+        case .regex(let regex): regex.matches(body, within: MatchBudget()) ?? false
         }
     }
 }

@@ -10,8 +10,8 @@ final class GRPCCheckHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias OutboundOut = ByteBuffer
 
     private let authority: String
-    private var answer = GRPCHealthCodec()
-    private var isJudged = false
+    private var codec = GRPCHealthCodec()
+    private var hasResult = false
 
     init(authority: String) { self.authority = authority }
 
@@ -26,8 +26,8 @@ final class GRPCCheckHandler: ChannelDuplexHandler, @unchecked Sendable {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard !self.isJudged, let outcome = self.answer.read(self.unwrapInboundIn(data)) else { return }
-        self.isJudged = true
+        guard !self.hasResult, let outcome = self.codec.read(self.unwrapInboundIn(data)) else { return }
+        self.hasResult = true
         switch outcome {
         case .serving:
             let response = ByteBuffer(string: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")

@@ -14,10 +14,10 @@ struct GRPCHealthCodec {
         case failed(String)
     }
 
-    private static let limits = HeadLimits(headerSize: 16_384, headerFields: 100)
+    private static let limits = HeadLimits(headerSize: 16_384, headerCount: 100)
 
     /// The response received so far, in HTTP/1.1 format.
-    private var text = ByteBuffer()
+    private var buffer = ByteBuffer()
     private var message = ByteBuffer()
     /// The call's gRPC status and message.
     private var (status, reason) = (String?.none, "")
@@ -48,11 +48,11 @@ struct GRPCHealthCodec {
 
     /// Consumes response bytes and returns the outcome, or nil if more are needed.
     mutating func read(_ arrived: ByteBuffer) -> Outcome? {
-        self.text.writeImmutableBuffer(arrived)
-        guard self.text.readableBytes <= Self.limits.headerSize + Self.messageMax else { return .failed(Self.invalid) }
+        self.buffer.writeImmutableBuffer(arrived)
+        guard self.buffer.readableBytes <= Self.limits.headerSize + Self.messageMax else { return .failed(Self.invalid) }
         let parser = HeadParser()
-        let text = self.text
-        return text.withUnsafeReadableBytes { raw in
+        let buffer = self.buffer
+        return buffer.withUnsafeReadableBytes { raw in
             var start = 0
             while true {
                 let rest = UnsafeRawBufferPointer(rebasing: raw[start...])
@@ -65,9 +65,9 @@ struct GRPCHealthCodec {
                     guard parser.response.status == 200 else {
                         return .failed("status \(parser.response.status) for a gRPC call")
                     }
-                    for index in 0..<parser.fieldCount {
-                        let field = parser.field(index)
-                        self.note(field.name.slice(of: rest), field.value.slice(of: rest))
+                    for index in 0..<parser.headerCount {
+                        let field = parser.header(index)
+                        self.recordHeader(field.name.slice(of: rest), field.value.slice(of: rest))
                     }
                     return self.readBody(UnsafeRawBufferPointer(rebasing: raw[start...]), parser.response.framing)
                 }
@@ -79,7 +79,7 @@ struct GRPCHealthCodec {
     private static let invalid = "gRPC: invalid response"
 
     /// Records a `grpc-status` or `grpc-message` header or trailer.
-    private mutating func note(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+    private mutating func recordHeader(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         switch String(decoding: name, as: UTF8.self) {
         case "grpc-status": self.status = String(decoding: value, as: UTF8.self)
         case "grpc-message": self.reason = " (\(String(decoding: value, as: UTF8.self)))"
@@ -88,9 +88,9 @@ struct GRPCHealthCodec {
     }
 
     private mutating func readBody(_ bytes: UnsafeRawBufferPointer, _ framing: ResponseFraming) -> Outcome? {
-        guard framing == .chunked else { return self.ended }
+        guard framing == .chunked else { return self.finalOutcome }
         var (rest, decoder) = (bytes, ChunkedDecoder())
-        decoder.trailers = .written
+        decoder.trailers = .http2Output
         self.message.clear()
         while true {
             let isTrailer = decoder.isInTrailers
@@ -103,11 +103,11 @@ struct GRPCHealthCodec {
                 let line = rest[..<(size - 2)]
                 if isTrailer, let colon = line.firstIndex(of: UInt8(ascii: ":")) {
                     let value = line[(colon + 1)...].drop { $0 == UInt8(ascii: " ") }
-                    self.note(UnsafeRawBufferPointer(rebasing: line[..<colon]), UnsafeRawBufferPointer(rebasing: value))
+                    self.recordHeader(UnsafeRawBufferPointer(rebasing: line[..<colon]), UnsafeRawBufferPointer(rebasing: value))
                 }
                 count = size
-            case .replaced(let size, _), .mended(let size, _), .drop(let size): count = size
-            case .end: return self.ended
+            case .replaced(let size, _), .repaired(let size, _), .drop(let size): count = size
+            case .end: return self.finalOutcome
             case .needMore: return self.message.readableBytes > Self.messageMax ? .failed(Self.invalid) : nil
             case .failed: return .failed(Self.invalid)
             }
@@ -116,11 +116,11 @@ struct GRPCHealthCodec {
     }
 
     /// The outcome of the complete response.
-    private var ended: Outcome {
+    private var finalOutcome: Outcome {
         guard let status = self.status else { return .failed("gRPC: no status") }
         guard status == "0" else { return .failed("gRPC: status \(status)\(self.reason)") }
         guard self.message.readableBytes <= Self.messageMax else { return .failed(Self.invalid) }
-        switch self.state {
+        switch self.servingStatus {
         case 1?: return .serving
         case 2?: return .failed("gRPC: not serving")
         case 3?: return .failed("gRPC: unknown service")
@@ -130,7 +130,7 @@ struct GRPCHealthCodec {
     }
 
     /// The last value of protobuf field 1, 0 if it is absent, or nil if the message is malformed.
-    private var state: UInt64? {
+    private var servingStatus: UInt64? {
         var bytes = self.message
         // A missing message means the same as an empty one.
         guard bytes.readableBytes > 0 else { return 0 }
@@ -138,14 +138,14 @@ struct GRPCHealthCodec {
         guard bytes.readInteger(as: UInt8.self) == 0, let length = bytes.readInteger(as: UInt32.self),
             Int(length) == bytes.readableBytes
         else { return nil }
-        var state: UInt64 = 0
+        var servingStatus: UInt64 = 0
         while bytes.readableBytes > 0 {
             guard let key = bytes.readVarint() else { return nil }
             // The wire type: varint, 64-bit, length-delimited or 32-bit.
             switch key & 7 {
             case 0:
                 guard let value = bytes.readVarint() else { return nil }
-                if key >> 3 == 1 { state = value }
+                if key >> 3 == 1 { servingStatus = value }
             case 1: guard bytes.readSlice(length: 8) != nil else { return nil }
             case 2:
                 guard let count = bytes.readVarint(), count <= bytes.readableBytes else { return nil }
@@ -154,7 +154,7 @@ struct GRPCHealthCodec {
             default: return nil
             }
         }
-        return state
+        return servingStatus
     }
 }
 

@@ -14,17 +14,17 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     /// The maximum number of bytes searched for the expected text.
     private static let textMax = 65_536
     /// The HTTP status reported when the expected text is found.
-    static let statusOfText = 200
+    static let textMatchStatus = 200
     /// The failure reason if a stream or datagram lacks the expected bytes.
-    static let otherText = "unexpected response"
+    static let mismatchReason = "unexpected response"
 
-    private var answer: HealthCheckProbe.ExpectedResponse
+    private var expectedResponse: HealthCheckProbe.ExpectedResponse
     /// The bytes received so far by a text check.
     private var bytes = ByteBuffer()
     private var ended: ((Int?, String?) -> Void)?
-    private var fault: String?
+    private var failureReason: String?
     /// Called once when the TLS handshake is done, where there is one.
-    var secured: ((any Channel) -> Void)?
+    var onHandshakeCompleted: ((any Channel) -> Void)?
 
     /// Creates a handler.
     ///
@@ -32,10 +32,10 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     ///   - expectedResponse: The response that a healthy backend sends.
     ///   - ended: Called once with the status or, on failure, with nil and the reason if it is known.
     init(
-        expecting answer: HealthCheckProbe.ExpectedResponse = .response(HealthCheckResponseReader()),
+        expecting expectedResponse: HealthCheckProbe.ExpectedResponse = .response(HealthCheckResponseReader()),
         ended: @escaping (Int?, String?) -> Void
     ) {
-        self.answer = answer
+        self.expectedResponse = expectedResponse
         self.ended = ended
     }
 
@@ -43,48 +43,48 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     func read(_ arrived: ByteBuffer) {
         guard self.ended != nil else { return }
-        switch self.answer {
+        switch self.expectedResponse {
         case .none, .datagram: break
-        case .text(let text): self.look(for: text, in: arrived)
+        case .text(let text): self.search(for: text, in: arrived)
         case .response(var response):
             // Removed from `self`, so that it is not copied while it grows.
-            self.answer = .none
+            self.expectedResponse = .none
             let outcome = response.read(arrived)
-            self.answer = .response(response)
-            self.use(outcome)
+            self.expectedResponse = .response(response)
+            self.handle(outcome)
         }
     }
 
-    private func use(_ outcome: HealthCheckResponseReader.Outcome) {
+    private func handle(_ outcome: HealthCheckResponseReader.Outcome) {
         switch outcome {
         case .incomplete: break
         case .status(let status): self.end(status)
-        case .wrong(let fault):
-            self.fault = self.fault ?? fault
+        case .invalid(let failureReason):
+            self.failureReason = self.failureReason ?? failureReason
             self.end(nil)
         }
     }
 
     /// Searches the newly received bytes for `text`.
-    private func look(for text: [UInt8], in arrived: ByteBuffer) {
+    private func search(for text: [UInt8], in arrived: ByteBuffer) {
         let before = self.bytes.readableBytes
         self.bytes.writeImmutableBuffer(arrived)
         if self.bytes.withUnsafeReadableBytes({ $0.contains(text, from: before - text.count + 1) }) {
-            self.end(Self.statusOfText)
+            self.end(Self.textMatchStatus)
         } else if self.bytes.readableBytes > Self.textMax {
-            self.fault = Self.otherText
+            self.failureReason = Self.mismatchReason
             self.end(nil)
         }
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        guard case .handshakeCompleted? = event as? TLSUserEvent, let secured = self.secured else { return }
-        self.secured = nil
-        secured(context.channel)
+        guard case .handshakeCompleted? = event as? TLSUserEvent, let onHandshakeCompleted = self.onHandshakeCompleted else { return }
+        self.onHandshakeCompleted = nil
+        onHandshakeCompleted(context.channel)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        self.fault = self.fault ?? BackendTLSError(error)?.text ?? (error as? HealthCheckError)?.text
+        self.failureReason = self.failureReason ?? BackendTLSError(error)?.text ?? (error as? HealthCheckError)?.text
         context.close(promise: nil)
     }
 
@@ -92,9 +92,9 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     func connectionEnded() {
         guard self.ended != nil else { return }
-        switch self.answer {
-        case .response(let response) where self.fault == nil: self.use(response.ended())
-        case .text where self.bytes.readableBytes > 0: self.fault = self.fault ?? Self.otherText
+        switch self.expectedResponse {
+        case .response(let response) where self.failureReason == nil: self.handle(response.ended())
+        case .text where self.bytes.readableBytes > 0: self.failureReason = self.failureReason ?? Self.mismatchReason
         default: break
         }
         self.end(nil)
@@ -103,6 +103,6 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     private func end(_ status: Int?) {
         let ended = self.ended
         self.ended = nil
-        ended?(status, self.fault)
+        ended?(status, self.failureReason)
     }
 }

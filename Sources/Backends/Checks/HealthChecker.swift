@@ -18,39 +18,39 @@ import Routing
 /// Confined to the control event loop.
 final class HealthChecker: TimedObject, @unchecked Sendable {
     private let eventLoop: any EventLoop
-    private let pace: HealthCheckScheduler
+    private let scheduler: HealthCheckScheduler
     private let backend: SharedBackend
     /// The port for checks, when it is not the backend's own.
     private let port: Int?
-    private let question: HealthCheckProbe
+    private let probe: HealthCheckProbe
     /// The version of the PROXY header that a connection begins with; nil for none.
     private let sendProxy: ProxyProtocolHeader.Version?
     private let tls: BackendTLS?
     private let isHTTP2: Bool
     private let report: (HealthCheckStateMachine.Conclusion) -> Void
     /// Closes idle connections to the backend; reports on the event loop whether there were any.
-    private let closeKept: ((@escaping @Sendable (Bool) -> Void) -> Void)?
+    private let closeIdleConnections: ((@escaping @Sendable (Bool) -> Void) -> Void)?
     private let timeout: Duration
     /// Whether the current check's timeout was restarted, because idle connections may have blocked the backend.
-    private var isProlonged = false
+    private var isTimeoutExtended = false
     /// Consecutive checks that got a response only after idle connections were closed.
-    private var heldUpCount = 0
+    private var blockedCount = 0
     private var machine: HealthCheckStateMachine
     private var random: FastGenerator
     /// The deadline, in nanoseconds of the monotonic clock.
     private var due = UInt64.max
     /// The value of ``HealthCheckScheduler/stallCount`` when the deadline was set.
-    private var formerPauses = 0
+    private var previousStallCount = 0
     /// Whether a check is queued in the scheduler.
     private var isDue = false
     /// Retains the checker while it may have a deadline, because the timer wheel does not.
-    private var running: HealthChecker?
+    private var retainedSelf: HealthChecker?
     private var connection: CheckConnection?
     private var opening: CheckConnection?
     /// The sequence number of the check in progress, or nil between checks.
-    private var awaited: UInt64?
+    private var currentCheck: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
-    private(set) var fault: String?
+    private(set) var failureReason: String?
     /// The phase in which the last check timed out; nil if it did not time out.
     private(set) var lastTimeout: OverloadDetector.Timeout?
 
@@ -60,7 +60,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// `report` is called on the event loop with the outcome of each check.
     init(
         eventLoop: any EventLoop,
-        pace: HealthCheckScheduler,
+        scheduler: HealthCheckScheduler,
         backend: SharedBackend,
         check: HealthCheck,
         expecting body: ExpectedBody? = nil,
@@ -69,28 +69,28 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         isHTTP2: Bool = false,
         history: CheckHistory.State = .unchecked,
         seed: UInt64,
-        closeKept: ((@escaping @Sendable (Bool) -> Void) -> Void)? = nil,
+        closeIdleConnections: ((@escaping @Sendable (Bool) -> Void) -> Void)? = nil,
         report: @escaping (HealthCheckStateMachine.Conclusion) -> Void
     ) {
         self.eventLoop = eventLoop
-        self.pace = pace
+        self.scheduler = scheduler
         self.backend = backend
         self.port = check.port
         self.report = report
         self.timeout = check.timeout
-        let question = HealthCheckProbe(check, to: backend.endpoint, expecting: body)
-        self.question = question
-        let isDatagram = if case .datagram = question.answer { true } else { false }
+        let probe = HealthCheckProbe(check, to: backend.endpoint, expecting: body)
+        self.probe = probe
+        let isDatagram = if case .datagram = probe.expectedResponse { true } else { false }
         // A different port belongs to a different server.
         let isBackend = check.port == nil && !isDatagram
-        self.closeKept = isBackend ? closeKept : nil
+        self.closeIdleConnections = isBackend ? closeIdleConnections : nil
         self.sendProxy = isBackend ? sendProxy : nil
         self.tls = isBackend ? tls : nil
         // gRPC uses HTTP/2 on any port.
-        self.isHTTP2 = isHTTP2 && (isBackend || question.isCall)
+        self.isHTTP2 = isHTTP2 && (isBackend || probe.isGRPC)
         self.random = FastGenerator(seed: seed)
         self.machine = HealthCheckStateMachine(
-            kind: question.kind,
+            kind: probe.kind,
             schedule: CheckSchedule(interval: check.interval),
             timeout: check.timeout,
             history: CheckHistory(
@@ -105,15 +105,15 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     var history: CheckHistory { self.machine.history }
 
     func start() {
-        self.running = self
+        self.retainedSelf = self
         self.perform(self.machine.start(using: &self.random))
     }
 
     /// Runs a check as soon as possible, unless one is in progress; the next is due one interval later.
     func checkNow() {
-        guard self.awaited == nil, !self.isDue else { return }
+        guard self.currentCheck == nil, !self.isDue else { return }
         self.isDue = true
-        self.pace.begin(self)
+        self.scheduler.begin(self)
     }
 
     /// Called by the scheduler to start the queued check; does nothing if the checker has been stopped.
@@ -125,7 +125,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     /// Checks sooner than an interval after the last check.
     func checkSoon() {
-        guard let delay = self.machine.soonDelay(using: &self.random),
+        guard let delay = self.machine.fastDelay(using: &self.random),
             NIODeadline.now().uptimeNanoseconds &+ delay.nanoseconds < self.due
         else { return }
         self.schedule(after: delay)
@@ -135,8 +135,8 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     func stop() {
         self.perform(self.machine.stop())
         self.isDue = false
-        self.pace.timers.remove(self)
-        self.running = nil
+        self.scheduler.timers.remove(self)
+        self.retainedSelf = nil
     }
 
     private func perform(_ action: HealthCheckStateMachine.Action) {
@@ -144,15 +144,15 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         case .none:
             break
         case .schedule(let delay):
-            self.awaited = nil
+            self.currentCheck = nil
             self.scheduleNext(after: delay)
         case .connect(let check, let timeout):
             self.schedule(after: timeout)
             self.connect(check: check, timeout: timeout)
         case .sendRequest:
-            if let request = self.question.request { self.connection?.send(request) }
+            if let request = self.probe.request { self.connection?.send(request) }
         case .conclude(let conclusion):
-            self.noteHeldUp(isAnswered: conclusion.failure == nil)
+            self.recordBlocking(didRespond: conclusion.failure == nil)
             self.closeConnection()
             self.scheduleNext(after: conclusion.nextAfter)
             self.report(conclusion)
@@ -163,24 +163,24 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     /// Schedules the next check, aligned with a batch.
     private func scheduleNext(after delay: Duration) {
-        self.schedule(after: delay + HealthCheckScheduler.wait(after: delay, now: NIODeadline.now().uptimeNanoseconds))
+        self.schedule(after: delay + HealthCheckScheduler.batchingDelay(after: delay, now: NIODeadline.now().uptimeNanoseconds))
     }
 
     private func schedule(after delay: Duration) {
         let now = NIODeadline.now().uptimeNanoseconds
         self.due = now &+ delay.nanoseconds
-        self.formerPauses = self.pace.pauses
-        self.pace.timers.set(self, now: now, after: delay.nanoseconds)
+        self.previousStallCount = self.scheduler.stallCount
+        self.scheduler.timers.set(self, now: now, after: delay.nanoseconds)
     }
 
     /// Starts the next check or times out the current one.
     override func deadlineReached(now: UInt64) {
-        self.pace.served(due: self.due, now: now)
-        guard let check = self.awaited else { return self.checkNow() }
+        self.scheduler.recordDeadline(due: self.due, now: now)
+        guard let check = self.currentCheck else { return self.checkNow() }
         // A stalled process may not have sent the request or read the response, which is not the backend's failure.
-        if self.formerPauses == self.pace.pauses {
+        if self.previousStallCount == self.scheduler.stallCount {
             // A response that arrived in time counts even if it has not been read yet.
-            self.pace.sockets.serve()
+            self.scheduler.sockets.poll()
             self.timedOut(check: check)
         } else {
             self.schedule(after: self.timeout)
@@ -188,64 +188,64 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     private func connect(check: UInt64, timeout: Duration) {
-        self.awaited = check
-        self.fault = nil
+        self.currentCheck = check
+        self.failureReason = nil
         self.lastTimeout = nil
-        self.isProlonged = false
-        if let round = AddressFailover(self.backend, port: self.port, timeout: timeout.nanoseconds) {
-            self.connect(round, check: check)
+        self.isTimeoutExtended = false
+        if let attempt = AddressFailover(self.backend, port: self.port, timeout: timeout.nanoseconds) {
+            self.connect(attempt, check: check)
         } else {
-            self.fault = "host name has no addresses"
+            self.failureReason = "host name has no addresses"
             self.failed(check: check)
         }
     }
 
     /// Sends the check to one address of the backend.
-    private func connect(_ round: AddressFailover, check: UInt64) {
-        if case .datagram(let expected) = self.question.answer {
-            self.ask(round, expecting: expected, check: check)
+    private func connect(_ attempt: AddressFailover, check: UInt64) {
+        if case .datagram(let expected) = self.probe.expectedResponse {
+            self.sendDatagram(attempt, expecting: expected, check: check)
             return
         }
-        let handler = HealthCheckHandler(expecting: self.question.answer) { [weak self] status, fault in
+        let handler = HealthCheckHandler(expecting: self.probe.expectedResponse) { [weak self] status, failureReason in
             guard let self else { return }
-            if self.awaited == check { self.fault = fault }
+            if self.currentCheck == check { self.failureReason = failureReason }
             if let status {
-                self.perform(self.machine.answered(check: check, status: status, using: &self.random))
+                self.perform(self.machine.receivedResponse(check: check, status: status, using: &self.random))
             } else {
                 self.failed(check: check)
             }
         }
         let (tls, endpoint, version) = (self.tls, self.backend.endpoint, self.sendProxy)
-        let isStream = if case .response = self.question.answer { false } else { true }
+        let isStream = if case .response = self.probe.expectedResponse { false } else { true }
         let host =
-            isStream || tls == nil ? nil : self.question.request?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
-        let (isHTTP2, authority) = (self.isHTTP2 && !isStream, self.question.isCall ? endpoint.hostField : nil)
-        if tls == nil, !isHTTP2, self.open(round, handler, check: check) { return }
-        if tls != nil { handler.secured = { [weak self] in self?.connected(.channel($0), check: check) } }
+            isStream || tls == nil ? nil : self.probe.request?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
+        let (isHTTP2, authority) = (self.isHTTP2 && !isStream, self.probe.isGRPC ? endpoint.hostHeader : nil)
+        if tls == nil, !isHTTP2, self.open(attempt, handler, check: check) { return }
+        if tls != nil { handler.onHandshakeCompleted = { [weak self] in self?.connected(.channel($0), check: check) } }
         // The last address is timed out by the check's deadline, which accounts for process stalls.
-        let timeout: TimeAmount = round.isLast ? .hours(24) : .nanoseconds(Int64(clamping: round.timeout))
+        let timeout: TimeAmount = attempt.isLast ? .hours(24) : .nanoseconds(Int64(clamping: attempt.timeout))
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
             .channelInitializer { channel in
-                if self.awaited == check { self.opening = .channel(channel) }
+                if self.currentCheck == check { self.opening = .channel(channel) }
                 return channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
-                    if tls != nil, let version { try pipeline.addHandler(ProxyHeaderSender(own: version)) }
+                    if tls != nil, let version { try pipeline.addHandler(ProxyHeaderSender(local: version)) }
                     if let tls {
                         try pipeline.addHandler(try tls.handler(for: endpoint, host: host, isStream: isStream))
                     }
                     if isHTTP2 {
-                        let mayBeText = tls?.configured.agreesOnProtocol == true
+                        let allowsHTTP1 = tls?.configured.negotiatesProtocol == true
                         try pipeline.addHandlers(
-                            HTTP2CheckHandler.handlers(isSecure: tls != nil, calling: authority, mayBeText: mayBeText)
+                            HTTP2CheckHandler.handlers(isSecure: tls != nil, calling: authority, allowsHTTP1: allowsHTTP1)
                         )
                     }
                     try pipeline.addHandler(handler)
                 }
             }
-            .connect(to: round.address)
+            .connect(to: attempt.address)
             .whenComplete { result in
-                if self.awaited == check { self.opening = nil }
+                if self.currentCheck == check { self.opening = nil }
                 switch result {
                 // With TLS a connection counts as established once the handshake is done.
                 case .success(let channel) where tls != nil: self.opened(channel, check: check)
@@ -253,20 +253,20 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
                 case .success(let channel) where isHTTP2:
                     channel.eventLoop.execute { self.connected(.channel(channel), check: check) }
                 case .success(let channel): self.connected(.channel(channel), check: check)
-                case .failure(let error): self.connectFailed(error, round, check: check)
+                case .failure(let error): self.connectFailed(error, attempt, check: check)
                 }
             }
     }
 
     /// Connects with a raw socket; returns false if a SwiftNIO channel is needed.
-    private func open(_ round: AddressFailover, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
+    private func open(_ attempt: AddressFailover, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
         // Every address but the last has a separate connect timeout, which needs a channel's timer.
-        guard round.isLast else { return false }
-        let connection = self.pace.sockets.connect(to: round.address, handler) { result in
-            if self.awaited == check { self.opening = nil }
+        guard attempt.isLast else { return false }
+        let connection = self.scheduler.sockets.connect(to: attempt.address, handler) { result in
+            if self.currentCheck == check { self.opening = nil }
             switch result {
             case .success(let connection): self.connected(.socket(connection), check: check)
-            case .failure(let error): self.connectFailed(error, round, check: check)
+            case .failure(let error): self.connectFailed(error, attempt, check: check)
             }
         }
         self.opening = connection.map { .socket($0) }
@@ -274,26 +274,26 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Sends a UDP check; the socket connects immediately, and "connection refused" is reported later.
-    private func ask(_ round: AddressFailover, expecting expected: [UInt8], check: UInt64) {
-        DatagramCheckHandler.connect(to: round.address, on: self.eventLoop, expecting: expected) { [weak self] answer in
+    private func sendDatagram(_ attempt: AddressFailover, expecting expected: [UInt8], check: UInt64) {
+        DatagramCheckHandler.connect(to: attempt.address, on: self.eventLoop, expecting: expected) { [weak self] isMatch in
             guard let self else { return }
-            if let answer {
-                if !answer, self.awaited == check { self.fault = HealthCheckHandler.otherText }
-                self.perform(self.machine.answered(check: check, isExpected: answer, using: &self.random))
-            } else if self.awaited == check {
-                self.connectFailed(IOError(errnoCode: ECONNREFUSED, reason: "recv"), round, check: check)
+            if let isMatch {
+                if !isMatch, self.currentCheck == check { self.failureReason = HealthCheckHandler.mismatchReason }
+                self.perform(self.machine.receivedResponse(check: check, isExpected: isMatch, using: &self.random))
+            } else if self.currentCheck == check {
+                self.connectFailed(IOError(errnoCode: ECONNREFUSED, reason: "recv"), attempt, check: check)
             }
         }.whenComplete { result in
             switch result {
             case .success(let channel): self.connected(.channel(channel), check: check)
-            case .failure(let error): self.connectFailed(error, round, check: check)
+            case .failure(let error): self.connectFailed(error, attempt, check: check)
             }
         }
     }
 
     /// Keeps a connection whose TLS handshake is pending, or closes it if the check has already ended.
     private func opened(_ channel: any Channel, check: UInt64) {
-        if self.awaited == check { self.connection = .channel(channel) } else { channel.close(promise: nil) }
+        if self.currentCheck == check { self.connection = .channel(channel) } else { channel.close(promise: nil) }
     }
 
     private func connected(_ connection: CheckConnection, check: UInt64) {
@@ -310,23 +310,23 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Tries the next address after a connect failure, if there is one and time remains.
-    private func connectFailed(_ error: any Error, _ round: AddressFailover, check: UInt64) {
-        guard self.awaited == check else { return }
-        switch round.failed(error) {
+    private func connectFailed(_ error: any Error, _ attempt: AddressFailover, check: UInt64) {
+        guard self.currentCheck == check else { return }
+        switch attempt.failed(error) {
         case .next(let rest):
             self.connection?.close()
             self.connection = nil
-            self.machine.beganAnew(check: check)
+            self.machine.reconnecting(check: check)
             self.connect(rest, check: check)
         // A node that has run out of descriptors would find all of its backends down.
-        case .over(let error as IOError)
+        case .exhausted(let error as IOError)
         where IOError.exhaustionCodes.contains(error.errnoCode)
-            && (error.errnoCode != EADDRNOTAVAIL || Self.hasSource(for: round.address)):
-            self.perform(self.machine.unmade(check: check, using: &self.random))
-        case .over(ChannelError.connectTimeout):
+            && (error.errnoCode != EADDRNOTAVAIL || Self.hasSourceAddress(for: attempt.address)):
+            self.perform(self.machine.skipped(check: check, using: &self.random))
+        case .exhausted(ChannelError.connectTimeout):
             self.timedOut(check: check)
-        case .over(let error):
-            self.fault = self.fault ?? BackendFailure.connection(LocalResponseReason(connectError: error)).text
+        case .exhausted(let error):
+            self.failureReason = self.failureReason ?? BackendFailure.connection(LocalResponseReason(connectError: error)).message
             self.failed(check: check)
         }
     }
@@ -334,7 +334,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Whether this host has a source address for reaching `address`.
     ///
     /// A host without IPv6 gets EADDRNOTAVAIL for IPv6 destinations, the same error as for port exhaustion.
-    private static func hasSource(for address: SocketAddress) -> Bool {
+    private static func hasSourceAddress(for address: SocketAddress) -> Bool {
         let kind = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue)
         let probe = socket(CInt(address.protocol.rawValue), kind, 0)
         guard probe >= 0 else { return true }
@@ -344,15 +344,15 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     private func timedOut(check: UInt64) {
-        if self.awaited == check, self.connection != nil, !self.isProlonged, let closeKept = self.closeKept {
-            self.isProlonged = true
-            closeKept { [weak self] wereAny in self?.keptClosed(wereAny, check: check) }
+        if self.currentCheck == check, self.connection != nil, !self.isTimeoutExtended, let closeIdleConnections = self.closeIdleConnections {
+            self.isTimeoutExtended = true
+            closeIdleConnections { [weak self] wereAny in self?.idleConnectionsClosed(wereAny, check: check) }
             return
         }
-        if self.awaited == check { self.lastTimeout = self.connection == nil ? .connect : .response }
-        if self.awaited == check, self.connection == nil {
-            self.fault = "connect timeout"
-            self.backend.reachFailed()
+        if self.currentCheck == check { self.lastTimeout = self.connection == nil ? .connect : .response }
+        if self.currentCheck == check, self.connection == nil {
+            self.failureReason = "connect timeout"
+            self.backend.reportUnreachable()
         }
         self.perform(self.machine.timedOut(check: check, using: &self.random))
     }
@@ -360,8 +360,8 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     // MARK: Backends that serve one connection at a time
 
     /// Restarts the timeout if idle connections were closed, since one of them may have blocked the backend.
-    private func keptClosed(_ wereAny: Bool, check: UInt64) {
-        guard self.awaited == check else { return }
+    private func idleConnectionsClosed(_ wereAny: Bool, check: UInt64) {
+        guard self.currentCheck == check else { return }
         if wereAny {
             self.schedule(after: self.timeout)
         } else {
@@ -370,10 +370,10 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Disables keep-alive if two consecutive checks got a response only after idle connections were closed.
-    private func noteHeldUp(isAnswered: Bool) {
-        guard self.closeKept != nil, isAnswered else { return }
-        self.heldUpCount = self.isProlonged ? self.heldUpCount + 1 : 0
-        if self.heldUpCount > 1 { self.backend.keepNothing() }
+    private func recordBlocking(didRespond: Bool) {
+        guard self.closeIdleConnections != nil, didRespond else { return }
+        self.blockedCount = self.isTimeoutExtended ? self.blockedCount + 1 : 0
+        if self.blockedCount > 1 { self.backend.suspendKeepAlive() }
     }
 
     private func failed(check: UInt64) {
@@ -381,7 +381,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     private func closeConnection() {
-        self.awaited = nil
+        self.currentCheck = nil
         self.opening?.close()
         self.opening = nil
         self.connection?.close()

@@ -20,27 +20,27 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
     ///   - authority: The `:authority` of a gRPC check, otherwise nil.
     ///   - allowsHTTP1: Whether the backend may negotiate HTTP/1.1; ignored for gRPC.
     /// - Returns: The handlers in pipeline order.
-    static func handlers(isSecure: Bool, calling authority: String?, mayBeText: Bool) -> [any ChannelHandler] {
-        let stream = HTTP2CheckHandler(isSecure: isSecure, mayBeText: mayBeText && authority == nil)
+    static func handlers(isSecure: Bool, calling authority: String?, allowsHTTP1: Bool) -> [any ChannelHandler] {
+        let stream = HTTP2CheckHandler(isSecure: isSecure, allowsHTTP1: allowsHTTP1 && authority == nil)
         return authority.map { [stream, GRPCCheckHandler(authority: $0)] } ?? [stream]
     }
 
     private let session: HTTP2Session
     private let stream: HTTP2Stream
     private var context: ChannelHandlerContext?
-    private var answer = ByteBuffer()
-    private var question = ByteBuffer()
+    private var response = ByteBuffer()
+    private var request = ByteBuffer()
 
-    private let mayBeText: Bool
+    private let allowsHTTP1: Bool
     /// Whether the backend has chosen HTTP/1.1, so that all bytes are passed on unchanged.
-    private var isText = false
+    private var isHTTP1 = false
 
-    private init(isSecure: Bool, mayBeText: Bool) {
-        self.mayBeText = mayBeText
+    private init(isSecure: Bool, allowsHTTP1: Bool) {
+        self.allowsHTTP1 = allowsHTTP1
         let workspace = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
-        self.session = HTTP2Session(.init(asking: .ofAnswers), isSecure: isSecure, workspace: workspace)
+        self.session = HTTP2Session(.init(responseLimits: .responseDefault), isSecure: isSecure, bufferPool: workspace)
         self.stream = self.session.makeStream()
-        self.stream.user = self
+        self.stream.delegate = self
     }
 
     private func flushSession() {
@@ -50,32 +50,32 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
                 self.session.produce(into: $0)
             }
             if bytes.readableBytes > 0 { self.context?.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil) }
-        } while self.session.hasMore
-        self.session.tellUsers()
+        } while self.session.hasMoreOutput
+        self.session.dispatchEvents()
     }
 
     // MARK: The stream
 
-    var waitingBytes: Int { self.question.readableBytes }
+    var pendingOutboundBytes: Int { self.request.readableBytes }
 
-    func keep(_ text: UnsafeRawBufferPointer) { self.answer.writeBytes(text) }
+    func bufferInbound(_ text: UnsafeRawBufferPointer) { self.response.writeBytes(text) }
 
-    func takeWaiting(into target: UnsafeMutableRawBufferPointer) {
-        self.question.readWithUnsafeReadableBytes { raw in
+    func drainOutbound(into target: UnsafeMutableRawBufferPointer) {
+        self.request.readWithUnsafeReadableBytes { raw in
             target.copyMemory(from: UnsafeRawBufferPointer(rebasing: raw[..<target.count]))
             return target.count
         }
     }
 
     func streamChanged(_ news: StreamEvents) {
-        if self.answer.readableBytes > 0 {
-            let answer = self.answer
-            self.answer = ByteBuffer()
-            self.context?.fireChannelRead(self.wrapInboundOut(answer))
+        if self.response.readableBytes > 0 {
+            let response = self.response
+            self.response = ByteBuffer()
+            self.context?.fireChannelRead(self.wrapInboundOut(response))
         }
-        self.stream.textWasUsed()
-        if let fault = self.stream.fault {
-            self.context?.fireErrorCaught(HealthCheckError(text: "malformed HTTP/2 response: \(fault.rule.rule)"))
+        self.stream.inboundBytesConsumed()
+        if let failure = self.stream.violation {
+            self.context?.fireErrorCaught(HealthCheckError(text: "malformed HTTP/2 response: \(failure.rule.rule)"))
         } else if news.contains(.closed) {
             self.context?.close(promise: nil)
         }
@@ -91,36 +91,36 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard !self.isText else {
+        guard !self.isHTTP1 else {
             context.fireChannelRead(data)
             return
         }
         let now = NIODeadline.now().uptimeNanoseconds
         self.unwrapInboundIn(data).withUnsafeReadableBytes { self.session.receive($0, now: now) }
-        self.session.tellUsers()
+        self.session.dispatchEvents()
         self.flushSession()
         if self.session.isOver { context.close(promise: nil) }
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        guard !self.isText else {
+        guard !self.isHTTP1 else {
             context.write(data, promise: promise)
             return
         }
         var bytes = self.unwrapOutboundIn(data)
         writing: while true {
             switch bytes.withUnsafeReadableBytes({ self.stream.write($0) }) {
-            case .used(let count): bytes.moveReaderIndex(forwardBy: count)
+            case .consumed(let count): bytes.moveReaderIndex(forwardBy: count)
             case .payload(let count):
-                if var piece = bytes.readSlice(length: count) { self.question.writeBuffer(&piece) }
-            case .nothing, .broken: break writing
+                if var piece = bytes.readSlice(length: count) { self.request.writeBuffer(&piece) }
+            case .nothing, .malformed: break writing
             }
         }
         promise?.succeed(())
     }
 
     func flush(context: ChannelHandlerContext) {
-        guard !self.isText else {
+        guard !self.isHTTP1 else {
             context.flush()
             return
         }
@@ -129,8 +129,8 @@ final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unc
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent, agreed != "h2", self.mayBeText {
-            self.isText = true
+        if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent, agreed != "h2", self.allowsHTTP1 {
+            self.isHTTP1 = true
             context.fireUserInboundEventTriggered(event)
         } else if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent, agreed != "h2" {
             context.fireErrorCaught(HealthCheckError(text: "TLS: backend did not negotiate h2"))

@@ -22,7 +22,7 @@ package final class ClusterBridge: @unchecked Sendable {
     /// The time within which a member reports all of its load, allowing for a lost packet.
     ///
     /// A partial report counts as fresh.
-    private static let wholeReport = Duration.seconds(2)
+    private static let fullReportInterval = Duration.seconds(2)
     /// The interval between evaluations of request outcomes.
     private static let reviewInterval = Duration.milliseconds(250)
     /// The maximum number of rate limit buckets per report, which fills most of a packet.
@@ -37,18 +37,18 @@ package final class ClusterBridge: @unchecked Sendable {
     private let clients: ClientConnectionCounts
     private let logger: Logger
     private var supervisors: [PoolSupervisor] = []
-    private var owners: [BackendKey: Int] = [:]
+    private var poolIndexByBackend: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
     /// In the order of ``supervisors``.
     private var reported = PoolLoadTable()
-    private var checked: [PoolSupervisor] = []
-    private var living: [ClusterView.Member] = []
+    private var healthCheckedPools: [PoolSupervisor] = []
+    private var liveMembers: [ClusterView.Member] = []
     /// Operator overrides of backends, by pool name.
-    private var decisions: [String: [BackendOverride]] = [:]
+    private var overrides: [String: [BackendOverride]] = [:]
     /// Members whose own health checks or network appear to be broken.
-    private var faulty: Set<String> = []
+    private var faultyMembers: Set<String> = []
     /// When each member's current reporting cycle began.
-    private var heardSince: [MemberIdentity: Duration] = [:]
+    private var fullReportStart: [MemberIdentity: Duration] = [:]
     private var reviewAt = Duration.zero
     private var timer: Scheduled<Void>?
 
@@ -62,7 +62,7 @@ package final class ClusterBridge: @unchecked Sendable {
         self.clients = clients
         self.logger = logger
         let table = SiblingTable(interval: gossipInterval)
-        self.accepting = SharedAcceptState(wordLasts: table.wordLasts)
+        self.accepting = SharedAcceptState(reportLifetime: table.reportLifetime)
         self.siblingTable = NIOLockedValueBox(table)
     }
 
@@ -76,10 +76,10 @@ package final class ClusterBridge: @unchecked Sendable {
     package func start(on eventLoop: any EventLoop) { self.scheduleRefresh(on: eventLoop, after: Self.refreshInterval) }
 
     private func scheduleRefresh(on eventLoop: any EventLoop, after delay: TimeAmount) {
-        let side = NIOLoopBound(self, eventLoop: eventLoop)
+        let bridge = NIOLoopBound(self, eventLoop: eventLoop)
         self.timer = eventLoop.scheduleTask(in: delay) {
-            let isBusy = side.value.refresh()
-            side.value.scheduleRefresh(on: eventLoop, after: isBusy ? Self.refreshInterval : Self.idleInterval)
+            let isBusy = bridge.value.refresh()
+            bridge.value.scheduleRefresh(on: eventLoop, after: isBusy ? Self.refreshInterval : Self.idleInterval)
         }
     }
 
@@ -96,22 +96,22 @@ package final class ClusterBridge: @unchecked Sendable {
         patch.apply(to: &self.supervisors)
         self.reported.set(patch)
         if (displaced + coming).contains(where: { $0.shared.pool.healthCheck != nil }) {
-            self.checked = self.supervisors.filter { $0.shared.pool.healthCheck != nil }
+            self.healthCheckedPools = self.supervisors.filter { $0.shared.pool.healthCheck != nil }
         }
         for supervisor in displaced {
             self.pools[ClusterKeys.pool(supervisor.shared.settings.name)] = nil
-            for key in supervisor.roster.keys { self.owners[key] = nil }
+            for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = nil }
         }
         for (pool, supervisor) in patch.changes {
             self.pools[self.reported.pools[pool].key] = pool
-            for key in supervisor.roster.keys { self.owners[key] = pool }
+            for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = pool }
         }
         for supervisor in coming {
             let old = before[supervisor.shared.settings.name]
             // An existing supervisor already has the members and the overrides.
             guard old !== supervisor else { continue }
-            if !self.living.isEmpty { supervisor.apply(self.living) }
-            supervisor.distrust(self.faulty)
+            if !self.liveMembers.isEmpty { supervisor.apply(self.liveMembers) }
+            supervisor.setFaultyMembers(self.faultyMembers)
             if let old { supervisor.receiveReports(to: old) }
             self.applyOverrides(to: supervisor)
         }
@@ -121,97 +121,97 @@ package final class ClusterBridge: @unchecked Sendable {
     ///
     /// The cost is proportional to the size of this pool alone.
     package func change(_ supervisor: PoolSupervisor, to backends: [ApusConfiguration.Pool.Backend]) {
-        let before = supervisor.roster
-        supervisor.change(to: backends) { self.decisions(about: $0, of: supervisor.shared.settings.name) }
+        let before = supervisor.backendList
+        supervisor.change(to: backends) { self.overrides(about: $0, of: supervisor.shared.settings.name) }
         // A pool added by a reload gets its keys in ``setPools(_:)``.
         guard let pool = self.pools[ClusterKeys.pool(supervisor.shared.settings.name)],
             self.supervisors[pool] === supervisor
         else { return }
-        let roster = supervisor.roster
-        for index in roster.gone(from: before) { self.owners[before.keys[index]] = nil }
-        for (key, former) in zip(roster.keys, roster.formerIndices) where former == nil { self.owners[key] = pool }
+        let backendList = supervisor.backendList
+        for index in backendList.removedIndices(from: before) { self.poolIndexByBackend[before.keys[index]] = nil }
+        for (key, former) in zip(backendList.keys, backendList.previousIndices) where former == nil { self.poolIndexByBackend[key] = pool }
     }
 
     /// The indices of the pool and the backend that a member reports about; nil when this node does not have it.
     private func indices(of key: BackendKey) -> (pool: Int, backend: Int)? {
-        guard let pool = self.owners[key] else { return nil }
-        return self.supervisors[pool].roster.index(of: key).map { (pool, $0) }
+        guard let pool = self.poolIndexByBackend[key] else { return nil }
+        return self.supervisors[pool].backendList.index(of: key).map { (pool, $0) }
     }
 
     // MARK: Reports from members
 
     package func apply(_ view: ClusterView) {
-        let living = view.living
-        if living != self.living {
-            self.living = living
-            self.clients.share(among: max(1, living.count))
-            for supervisor in self.supervisors { supervisor.apply(living) }
+        let liveMembers = view.live
+        if liveMembers != self.liveMembers {
+            self.liveMembers = liveMembers
+            self.clients.share(among: max(1, liveMembers.count))
+            for supervisor in self.supervisors { supervisor.apply(liveMembers) }
         }
         self.changeSiblings { $0.apply(view, at: $1) }
-        self.apply(view.decisions)
+        self.apply(view.overrides)
     }
 
-    package func apply(_ decisions: [BackendOverride]) {
-        let before = self.decisions
-        self.decisions = Dictionary(grouping: decisions, by: \.subject.pool)
+    package func apply(_ overrides: [BackendOverride]) {
+        let before = self.overrides
+        self.overrides = Dictionary(grouping: overrides, by: \.subject.pool)
         for supervisor in self.supervisors {
             let name = supervisor.shared.settings.name
-            if before[name] != self.decisions[name] { self.applyOverrides(to: supervisor) }
+            if before[name] != self.overrides[name] { self.applyOverrides(to: supervisor) }
         }
     }
 
     private func applyOverrides(to supervisor: PoolSupervisor) {
-        supervisor.apply(self.decisions(about: supervisor.roster, of: supervisor.shared.settings.name))
+        supervisor.apply(self.overrides(about: supervisor.backendList, of: supervisor.shared.settings.name))
     }
 
     /// Returns the overrides for each backend of a pool, or nil if there are none.
     ///
     /// An override that names a backend takes precedence over one that names its configuration entry.
-    private func decisions(about roster: PoolBackendList, of pool: String) -> [BackendOverrides]? {
-        var decided: [String: BackendOverrides] = [:]
-        for decision in self.decisions[pool] ?? [] {
-            switch decision.subject.property {
-            case .weight: decided[decision.subject.backend, default: BackendOverrides()].weight = decision
-            case .drain: decided[decision.subject.backend, default: BackendOverrides()].drain = decision
+    private func overrides(about backendList: PoolBackendList, of pool: String) -> [BackendOverrides]? {
+        var byBackend: [String: BackendOverrides] = [:]
+        for backendOverride in self.overrides[pool] ?? [] {
+            switch backendOverride.subject.property {
+            case .weight: byBackend[backendOverride.subject.backend, default: BackendOverrides()].weight = backendOverride
+            case .drain: byBackend[backendOverride.subject.backend, default: BackendOverrides()].drain = backendOverride
             // Discovery applies presence overrides to the backend list.
             case .presence: break
             }
         }
-        guard !decided.isEmpty else { return nil }
-        return roster.configured.map { backend in
-            let own = decided[backend.name] ?? BackendOverrides()
-            let entry = backend.entry.flatMap { decided[$0] }
+        guard !byBackend.isEmpty else { return nil }
+        return backendList.configured.map { backend in
+            let own = byBackend[backend.name] ?? BackendOverrides()
+            let entry = backend.entry.flatMap { byBackend[$0] }
             return BackendOverrides(weight: own.weight ?? entry?.weight, drain: own.drain ?? entry?.drain)
         }
     }
 
     package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
-        self.changeSiblings { table, _ in table.hear(report.accepted, from: member, at: time) }
+        self.changeSiblings { table, _ in table.receive(report.accepted, from: member, at: time) }
         for use in report.bucketUses { self.charge(use) }
         self.clients.receive(report.clientCounts.map { ClientConnectionCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
         // Skip zero counts of idle pools: every pool gets a report below, once per `fullReportInterval`.
         for count in report.counts {
-            guard let pool = self.owners[count.key], count.inFlight > 0 || !self.reported.isQuiet(pool),
-                let backend = self.supervisors[pool].roster.index(of: count.key)
+            guard let pool = self.poolIndexByBackend[count.key], count.inFlight > 0 || !self.reported.isIdle(pool),
+                let backend = self.supervisors[pool].backendList.index(of: count.key)
             else { continue }
             counts[pool, default: []].append(.init(backend: backend, inFlight: Int(count.inFlight)))
         }
         var rates: [Int: Double] = [:]
         for rate in report.rates {
-            guard let pool = self.pools[rate.key], rate.milliPerSecond > 0 || !self.reported.isQuiet(pool) else {
+            guard let pool = self.pools[rate.key], rate.milliPerSecond > 0 || !self.reported.isIdle(pool) else {
                 continue
             }
             rates[pool] = Double(rate.milliPerSecond) / 1_000
         }
-        let since = self.heardSince[member] ?? time
-        self.heardSince[member] = since
+        let since = self.fullReportStart[member] ?? time
+        self.fullReportStart[member] = since
         // If a full cycle did not mention a pool, the member has no load there or does not have the pool.
-        let isWhole = time - since >= Self.wholeReport
-        if isWhole { self.heardSince[member] = time }
+        let isWhole = time - since >= Self.fullReportInterval
+        if isWhole { self.fullReportStart[member] = time }
         for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
             let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
-            if report.hasWork { self.reported.wake(pool) }
+            if report.hasLoad { self.reported.wake(pool) }
             self.supervisors[pool].receive(report, from: member.name, at: time)
         }
     }
@@ -223,17 +223,17 @@ package final class ClusterBridge: @unchecked Sendable {
     }
 
     /// Applies a member's health check results.
-    package func receive(_ opinions: [HealthReport], from member: MemberIdentity) {
+    package func receive(_ healthReports: [HealthReport], from member: MemberIdentity) {
         var changed: Set<Int> = []
         var concerned: Set<Int> = []
-        for opinion in opinions {
-            guard let (pool, backend) = self.indices(of: opinion.key) else { continue }
+        for healthReport in healthReports {
+            guard let (pool, backend) = self.indices(of: healthReport.key) else { continue }
             concerned.insert(pool)
             let observation = ClusterHealthState.Observation(
-                isUp: opinion.isUp,
-                streak: Int(opinion.streak),
-                age: .milliseconds(Int64(opinion.ageMilliseconds)),
-                upFor: opinion.upForMilliseconds.map { .milliseconds(Int64($0)) }
+                isUp: healthReport.isUp,
+                streak: Int(healthReport.streak),
+                age: .milliseconds(Int64(healthReport.ageMilliseconds)),
+                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
             )
             if self.supervisors[pool].receive(observation, about: backend, from: member.name) { changed.insert(pool) }
         }
@@ -244,7 +244,7 @@ package final class ClusterBridge: @unchecked Sendable {
 
     /// Discards the state of a member that died, left or restarted.
     package func forget(_ member: MemberIdentity) {
-        self.heardSince[member] = nil
+        self.fullReportStart[member] = nil
         self.clients.forget(member.name)
         for supervisor in self.supervisors { supervisor.forget(member.name) }
     }
@@ -252,23 +252,23 @@ package final class ClusterBridge: @unchecked Sendable {
     // MARK: Reports to members
 
     package func load(at time: Duration) -> LoadReport {
-        var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.acceptedTold)
+        var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.reportedAcceptCount)
         self.changeSiblings { table, _ in table.report(load.accepted, at: time) }
         self.reported.read(self.supervisors, at: time)
         (load.counts, load.rates) = (self.reported.counts, self.reported.rates)
         for count in load.counts { load.inFlight &+= count.inFlight }
         let now = NIODeadline.now().uptimeNanoseconds
-        for (key, nanoseconds) in self.buckets.takeUntold(atMost: Self.reportedBucketsMax, now: now) {
+        for (key, nanoseconds) in self.buckets.takeUnreported(atMost: Self.reportedBucketsMax, now: now) {
             load.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: nanoseconds / 1_000))
         }
         load.clientCounts = self.clients.reports(atMost: Self.reportedClientsMax).map { LoadReport.ClientCount($0) }
         return load
     }
 
-    package func opinions(at time: Duration) -> [HealthReport] {
-        self.checked.flatMap { supervisor in
+    package func healthReports(at time: Duration) -> [HealthReport] {
+        self.healthCheckedPools.flatMap { supervisor in
             supervisor.backends.compactMap { backend in
-                guard let observation = backend.verdict?.ownObservation(now: time) else { return nil }
+                guard let observation = backend.verdict?.localObservation(now: time) else { return nil }
                 return HealthReport(
                     key: backend.shared.key,
                     isUp: observation.isUp,
@@ -284,7 +284,7 @@ package final class ClusterBridge: @unchecked Sendable {
         let now = PoolSupervisor.now
         let part = self.siblingTable.withLockedValue { table in
             change(&table, now)
-            return table.part(at: now)
+            return table.role(at: now)
         }
         self.accepting.publish(part, at: NIODeadline.now().uptimeNanoseconds)
     }
@@ -292,35 +292,35 @@ package final class ClusterBridge: @unchecked Sendable {
     /// Marks members as faulty if they report backends as down that are up for this node.
     private func reviewMembers() {
         var members = FaultyMemberDetector()
-        for supervisor in self.checked {
+        for supervisor in self.healthCheckedPools {
             for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.count(verdict) }
         }
-        let faulty = members.names
-        guard faulty != self.faulty else { return }
-        for name in faulty.subtracting(self.faulty).sorted() {
+        let faultyMembers = members.names
+        guard faultyMembers != self.faultyMembers else { return }
+        for name in faultyMembers.subtracting(self.faultyMembers).sorted() {
             self.logger.warning(
                 "member reports most healthy backends as down; check its health checks and network",
                 metadata: ["member": "\(name)"]
             )
         }
-        self.faulty = faulty
-        for supervisor in self.supervisors { supervisor.distrust(faulty) }
+        self.faultyMembers = faultyMembers
+        for supervisor in self.supervisors { supervisor.setFaultyMembers(faultyMembers) }
     }
 
     /// Updates the traffic shares and returns whether any pool has load.
     private func refresh() -> Bool {
         let now = PoolSupervisor.now
         var isBusy = false
-        let active = self.supervisors.indices.filter { !self.reported.isQuiet($0) }.map { self.supervisors[$0] }
+        let active = self.supervisors.indices.filter { !self.reported.isIdle($0) }.map { self.supervisors[$0] }
         // A single node has no load to coordinate.
-        if self.living.count > 1 {
+        if self.liveMembers.count > 1 {
             for supervisor in active { isBusy = supervisor.refresh(at: now) || isBusy }
         }
         if now >= self.reviewAt {
             self.reviewAt = max(self.reviewAt + Self.reviewInterval, now)
-            for supervisor in active { supervisor.reviewOutcomes() }
+            for supervisor in active { supervisor.updateSuccessRates() }
             // Without other members, skip the scan of every backend's health reports.
-            if self.living.count > 1 || !self.faulty.isEmpty { self.reviewMembers() }
+            if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.reviewMembers() }
         }
         return isBusy
     }

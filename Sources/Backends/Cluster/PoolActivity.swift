@@ -8,27 +8,27 @@ import Synchronization
 /// The control plane polls a busy pool 50 times a second and an idle one every two seconds, so that thousands of idle
 /// pools cost little.
 package final class PoolActivity: Sendable {
-    private let quiet = Atomic<Bool>(false)
+    private let idle = Atomic<Bool>(false)
 
-    var isQuiet: Bool { self.quiet.load(ordering: .relaxed) }
+    var isIdle: Bool { self.idle.load(ordering: .relaxed) }
 
     /// Marks the pool as active after traffic or a change; thread-safe.
     package func wake() {
         // Avoid writing the shared flag while the pool is busy.
-        if self.isQuiet { self.quiet.store(false, ordering: .relaxed) }
+        if self.isIdle { self.idle.store(false, ordering: .relaxed) }
     }
 
-    fileprivate func rest() { self.quiet.store(true, ordering: .sequentiallyConsistent) }
+    fileprivate func markIdle() { self.idle.store(true, ordering: .sequentiallyConsistent) }
 }
 
 /// Samples one pool's local load for reports to the cluster, less often while the pool is idle.
 struct PoolLoadSampler {
     /// The time without traffic after which a pool is idle.
-    static let quietTime = Duration.seconds(10)
+    static let idleTimeout = Duration.seconds(10)
     /// The sampling interval of an idle pool.
     ///
     /// Sampling also catches traffic that began just as the pool became idle.
-    static let quietInterval = Duration.seconds(2)
+    static let idleInterval = Duration.seconds(2)
     /// The sampling interval of a dormant pool, after its first idle sample.
     static let dormantInterval = Duration.seconds(20)
 
@@ -54,29 +54,29 @@ struct PoolLoadSampler {
 
     /// Samples the pool's in-flight counts and arrival rate.
     mutating func read(_ supervisor: PoolSupervisor, at time: Duration) {
-        let wasQuiet = self.activity.isQuiet
-        if wasQuiet {
+        let wasIdle = self.activity.isIdle
+        if wasIdle {
             _ = supervisor.refresh(at: time)
-            supervisor.reviewOutcomes()
+            supervisor.updateSuccessRates()
         }
-        let (report, keys) = (supervisor.publishLoad(at: time), supervisor.roster.keys)
+        let (report, keys) = (supervisor.publishLoad(at: time), supervisor.backendList.keys)
         self.counts = report.counts.map { .init(key: keys[$0.backend], inFlight: UInt32(clamping: $0.inFlight)) }
         self.rate = report.arrivalRate.map { rate in
             .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
         }
-        let interval = wasQuiet && supervisor.isDormant ? Self.dormantInterval : Self.quietInterval
+        let interval = wasIdle && supervisor.isDormant ? Self.dormantInterval : Self.idleInterval
         // Stagger by key, so that the pools are not all sampled in one event loop iteration.
         self.dueAt = time + interval - .milliseconds(self.key.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
-            || supervisor.hasWorkElsewhere
+            || supervisor.hasRemoteLoad
         {
             self.wake()
-        } else if !wasQuiet {
+        } else if !wasIdle {
             let since = self.idleSince ?? time
-            self.idleSince = time - since < Self.quietTime ? since : nil
+            self.idleSince = time - since < Self.idleTimeout ? since : nil
             guard self.idleSince == nil else { return }
-            supervisor.endUse()
-            self.activity.rest()
+            supervisor.markUnused()
+            self.activity.markIdle()
         }
     }
 }
@@ -101,9 +101,9 @@ struct PoolLoadTable {
         self.starts = nil
     }
 
-    func isQuiet(_ pool: Int) -> Bool { self.pools[pool].activity.isQuiet }
+    func isIdle(_ pool: Int) -> Bool { self.pools[pool].activity.isIdle }
 
-    func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isQuiet(pool) || time >= self.pools[pool].dueAt }
+    func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isIdle(pool) || time >= self.pools[pool].dueAt }
 
     /// Marks a pool as active because another member has traffic for it.
     mutating func wake(_ pool: Int) { self.pools[pool].wake() }

@@ -8,27 +8,27 @@ package final class SharedAcceptState: Sendable {
     enum Role: Sendable {
         /// No sibling shares the sockets, so this instance accepts all connections.
         case alone
-        case takes
+        case accepting
         /// The instance leaves new connections to its siblings.
-        case leaves
+        case standby
     }
 
     /// Nanoseconds for which a suspended process leaves connections to its siblings after it resumes.
     ///
     /// A process killed by the watchdog resumes briefly to receive the signal, and would drop anything it accepted
     /// then.
-    private static let restTime: UInt64 = 100_000_000
+    private static let resumeDelay: UInt64 = 100_000_000
 
     private struct Published {
-        var part = Role.alone
+        var role = Role.alone
         /// When the role was last published, in monotonic nanoseconds.
         var at: UInt64 = 0
         /// Until when connections are left to siblings.
-        var restsUntil: UInt64 = 0
+        var standbyUntil: UInt64 = 0
     }
 
     private let published = NIOLockedValueBox(Published())
-    private let wordLasts: UInt64
+    private let reportLifetime: UInt64
     private let sockets = Atomic(0)
     private let acceptedCount = Atomic<UInt32>(0)
     private let openCount = Atomic<UInt32>(0)
@@ -36,24 +36,24 @@ package final class SharedAcceptState: Sendable {
     /// `reportLifetime` is how long a published role is valid.
     ///
     /// An older role means that the process was suspended.
-    init(wordLasts: Duration) {
-        self.wordLasts = wordLasts.nanoseconds
+    init(reportLifetime: Duration) {
+        self.reportLifetime = reportLifetime.nanoseconds
     }
 
     /// Whether to accept connections at `now`, in monotonic nanoseconds.
-    package func takesPart(at now: UInt64) -> Bool {
+    package func shouldAccept(at now: UInt64) -> Bool {
         self.published.withLockedValue { published in
-            published.part != .leaves && now >= published.restsUntil && !self.isStale(published, at: now)
+            published.role != .standby && now >= published.standbyUntil && !self.isStale(published, at: now)
         }
     }
 
     /// Publishes the node's role at `now`, in monotonic nanoseconds.
     ///
     /// Must be called periodically.
-    func publish(_ part: Role, at now: UInt64) {
+    func publish(_ role: Role, at now: UInt64) {
         self.published.withLockedValue { published in
-            if self.isStale(published, at: now) { published.restsUntil = now + Self.restTime }
-            published.part = part
+            if self.isStale(published, at: now) { published.standbyUntil = now + Self.resumeDelay }
+            published.role = role
             published.at = max(published.at, now)
         }
     }
@@ -62,7 +62,7 @@ package final class SharedAcceptState: Sendable {
     ///
     /// It never does without siblings, since no other instance could accept.
     private func isStale(_ published: Published, at now: UInt64) -> Bool {
-        published.part != .alone && now > published.at &+ self.wordLasts
+        published.role != .alone && now > published.at &+ self.reportLifetime
     }
 
     /// Records that the node started accepting from a shared socket.
@@ -83,7 +83,7 @@ package final class SharedAcceptState: Sendable {
     /// The number of accepted connections as reported to members.
     ///
     /// It is the count plus one and skips 0 when it wraps, since 0 means that the node accepts from no shared socket.
-    var acceptedTold: UInt32 {
+    var reportedAcceptCount: UInt32 {
         guard self.sockets.load(ordering: .relaxed) > 0 else { return 0 }
         let count = self.acceptedCount.load(ordering: .relaxed) &+ 1
         return count == 0 ? 1 : count

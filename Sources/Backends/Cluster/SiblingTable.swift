@@ -7,29 +7,29 @@ package struct SiblingTable: Sendable {
     /// After this many intervals without a report, an instance is assumed hung and no connections are left to it.
     ///
     /// The failure detector may take seconds longer to declare it dead.
-    private static let intervalsToPart = 5
+    private static let acceptTimeoutIntervals = 5
     /// After this many intervals without a report, an instance's readiness is ignored.
-    private static let intervalsToReadiness = 10
+    private static let readinessTimeoutIntervals = 10
 
     fileprivate struct Entry {
         var identity: MemberIdentity
-        var facts: MemberMetadata
+        var metadata: MemberMetadata
         var isAlive: Bool
         /// Whether the instance is unreachable over UDP, so missing reports are expected.
         var isTCPOnly: Bool
-        var heardAt: Duration
+        var lastReportAt: Duration
         /// Whether the instance reported that it accepts from shared sockets.
         var accepts = false
 
         /// The accept priority: ready instances first, then unready ones, then draining ones.
-        var rank: Int { self.facts.isDraining ? 2 : self.facts.isReady ? 0 : 1 }
+        var rank: Int { self.metadata.isDraining ? 2 : self.metadata.isReady ? 0 : 1 }
     }
 
     /// The assumed interval between reports.
     ///
     /// It has a lower bound, since a busy process can be silent for longer than a very short gossip interval.
     private let interval: Duration
-    private var own: Entry?
+    private var local: Entry?
     private var others: [String: Entry] = [:]
 
     /// Creates an empty table for instances that report every `interval`.
@@ -38,31 +38,31 @@ package struct SiblingTable: Sendable {
     }
 
     /// How long after its last report an instance is assumed to be accepting.
-    var wordLasts: Duration { self.interval * Self.intervalsToPart }
+    var reportLifetime: Duration { self.interval * Self.acceptTimeoutIntervals }
 
     // MARK: Reports
 
     mutating func apply(_ view: ClusterView, at time: Duration) {
-        let mine = view.members.first { $0.identity == view.own }
+        let mine = view.members.first { $0.identity == view.local }
         var others: [String: Entry] = [:]
         // Two hosts may share a name by mistake, but not an address as well.
-        for member in view.living
-        where member.facts.host == mine?.facts.host && member.address.bytes == mine?.address.bytes {
-            let isOwn = member.identity == view.own
-            let known = isOwn ? self.own : self.others[member.identity.name]
+        for member in view.live
+        where member.metadata.host == mine?.metadata.host && member.address.bytes == mine?.address.bytes {
+            let isLocal = member.identity == view.local
+            let known = isLocal ? self.local : self.others[member.identity.name]
             var entry =
                 known.flatMap { $0.identity == member.identity ? $0 : nil }
                 ?? Entry(
                     identity: member.identity,
-                    facts: member.facts,
+                    metadata: member.metadata,
                     isAlive: true,
                     isTCPOnly: false,
-                    heardAt: time
+                    lastReportAt: time
                 )
-            entry.facts = member.facts
+            entry.metadata = member.metadata
             entry.isAlive = member.state == .alive
             entry.isTCPOnly = member.isTCPOnly
-            if isOwn { self.own = entry } else { others[member.identity.name] = entry }
+            if isLocal { self.local = entry } else { others[member.identity.name] = entry }
         }
         self.others = others
     }
@@ -70,7 +70,7 @@ package struct SiblingTable: Sendable {
     /// Records a sibling's count of accepted connections.
     ///
     /// 0 means that it accepts from no shared socket.
-    mutating func hear(_ accepted: UInt32, from member: MemberIdentity, at time: Duration) {
+    mutating func receive(_ accepted: UInt32, from member: MemberIdentity, at time: Duration) {
         guard var entry = self.others[member.name], entry.identity == member else { return }
         entry.receive(accepted, at: time)
         self.others[member.name] = entry
@@ -78,7 +78,7 @@ package struct SiblingTable: Sendable {
 
     /// Records the count of accepted connections that this node reports.
     mutating func report(_ accepted: UInt32, at time: Duration) {
-        self.own?.receive(accepted, at: time)
+        self.local?.receive(accepted, at: time)
     }
 
     // MARK: Results
@@ -86,11 +86,11 @@ package struct SiblingTable: Sendable {
     /// Whether this node accepts connections from shared sockets.
     ///
     /// Ready instances accept. The others stand by as long as there is a ready one.
-    func part(at time: Duration) -> SharedAcceptState.Role {
-        guard let own = self.own, own.accepts else { return .alone }
-        let fresh = self.others.values.filter { $0.accepts && time - $0.heardAt <= self.wordLasts }
+    func role(at time: Duration) -> SharedAcceptState.Role {
+        guard let local = self.local, local.accepts else { return .alone }
+        let fresh = self.others.values.filter { $0.accepts && time - $0.lastReportAt <= self.reportLifetime }
         guard !fresh.isEmpty else { return .alone }
-        return fresh.allSatisfy { own.rank <= $0.rank } ? .takes : .leaves
+        return fresh.allSatisfy { local.rank <= $0.rank } ? .accepting : .standby
     }
 
     /// Returns the other instances, sorted by name.
@@ -98,23 +98,23 @@ package struct SiblingTable: Sendable {
         self.others.values.sorted { $0.identity < $1.identity }.map { entry in
             Sibling(
                 name: entry.identity.name,
-                isReady: entry.facts.isReady,
-                isDraining: entry.facts.isDraining,
+                isReady: entry.metadata.isReady,
+                isDraining: entry.metadata.isDraining,
                 isAlive: entry.isAlive,
-                age: max(.zero, time - entry.heardAt),
+                age: max(.zero, time - entry.lastReportAt),
                 isStale: !entry.isTCPOnly && self.isStale(entry, at: time)
             )
         }
     }
 
     private func isStale(_ entry: Entry, at time: Duration) -> Bool {
-        time - entry.heardAt > self.interval * Self.intervalsToReadiness
+        time - entry.lastReportAt > self.interval * Self.readinessTimeoutIntervals
     }
 }
 
 extension SiblingTable.Entry {
     fileprivate mutating func receive(_ accepted: UInt32, at time: Duration) {
-        self.heardAt = time
+        self.lastReportAt = time
         self.accepts = accepted != 0
     }
 }

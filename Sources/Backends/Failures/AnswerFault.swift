@@ -5,15 +5,15 @@ package struct InvalidResponseError: Error, Hashable, Sendable {
     /// A description of the violated rule.
     package let rule: String
     /// The offending header, if the rule is not specific to one.
-    var field: String?
+    var header: String?
 
-    package init(_ rule: String, field: String? = nil) {
+    package init(_ rule: String, header: String? = nil) {
         self.rule = rule
-        self.field = field
+        self.header = header
     }
 
     /// The rule, followed by the header name if there is one.
-    package var text: String { self.field.map { "\(self.rule): \($0)" } ?? self.rule }
+    package var message: String { self.header.map { "\(self.rule): \($0)" } ?? self.rule }
 
     package init(_ error: HeadParseError) {
         self.init("\(error.reason)")

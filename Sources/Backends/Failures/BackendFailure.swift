@@ -11,7 +11,7 @@ package enum BackendFailure: Equatable, Sendable {
     /// A connection failed to open or broke, which a single request cannot cause.
     case connection(LocalResponseReason)
     /// The response timed out or stalled.
-    case late
+    case timeout
     /// The response is malformed.
     case invalid
     /// The response has a status of 500 or above.
@@ -21,7 +21,7 @@ package enum BackendFailure: Equatable, Sendable {
     package init(_ reason: LocalResponseReason) {
         self =
             switch reason {
-            case .responseTimeout, .responseStalled: .late
+            case .responseTimeout, .responseStalled: .timeout
             case .invalidResponse: .invalid
             default: .connection(reason)
             }
@@ -29,18 +29,18 @@ package enum BackendFailure: Equatable, Sendable {
 
     /// The ejection cause that this failure counts toward.
     var cause: PassiveEjection.Cause {
-        guard case .connection(let reason) = self else { return .answers }
+        guard case .connection(let reason) = self else { return .responses }
         return switch reason {
         case .connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete: .connections
-        default: .answers
+        default: .responses
         }
     }
 
     /// A description for logs and reports.
-    package var text: String {
+    package var message: String {
         switch self {
         case .connection(let reason): "\(reason.name)".split(separator: "_").joined(separator: " ")
-        case .late: "response timeout"
+        case .timeout: "response timeout"
         case .invalid: "invalid response"
         case .status(let status): "status \(status)"
         }
@@ -66,7 +66,7 @@ package struct PassiveHealthRules: Sendable {
     /// An invalid response counts as 502, the status that the client receives.
     package func counts(_ failure: BackendFailure) -> Bool {
         switch failure {
-        case .connection, .late: true
+        case .connection, .timeout: true
         case .invalid: self.statuses.contains { $0.contains(502) }
         case .status(let status): self.statuses.contains { $0.contains(status) }
         }
@@ -79,7 +79,7 @@ package enum RequestFingerprint {
     ///
     /// `head` is the request head sent to the backend. If it is nil, only the client is hashed.
     package static func make(client: IPAddress?, head: ByteBuffer?) -> UInt64 {
-        let client = HashKeySource.clientKey(client?.subscriber)
+        let client = HashKeySource.clientKey(client?.clientNetwork)
         guard let head else { return client }
         return head.withUnsafeReadableBytes { bytes in
             // `GET /path?query HTTP/1.1`

@@ -10,26 +10,26 @@ package struct AddressFailover {
     package enum Step {
         case next(AddressFailover)
         /// No address is left to try, and the connection fails with this error.
-        case over(any Error)
+        case exhausted(any Error)
     }
 
     /// The maximum number of addresses per connection.
     ///
     /// The next connection starts with the untried ones.
-    package static let most = 4
+    package static let addressesMax = 4
 
     package let address: SocketAddress
     /// The connect timeout for `address`, in nanoseconds.
     package let timeout: UInt64
     /// The deadline for all addresses together, and for the handshake with the one that accepts.
-    package let end: UInt64
+    package let deadline: UInt64
     private let backend: SharedBackend
     /// A port to use instead of the backend's, if any.
     private let port: Int?
     /// The addresses not yet tried.
-    private let others: ArraySlice<SocketAddress>
+    private let remaining: ArraySlice<SocketAddress>
     /// The error of the first failed address.
-    private let fault: (any Error)?
+    private let firstError: (any Error)?
 
     /// Starts with the backend's preferred address, or returns nil if it has none.
     ///
@@ -44,45 +44,45 @@ package struct AddressFailover {
         timeout: UInt64,
         now: UInt64 = NIODeadline.now().uptimeNanoseconds
     ) {
-        let addresses = backend.addresses.prefix(Self.most)
-        self.init(backend, port, addresses, end: now &+ timeout, now: now, fault: nil)
+        let addresses = backend.addresses.prefix(Self.addressesMax)
+        self.init(backend, port, addresses, deadline: now &+ timeout, now: now, firstError: nil)
     }
 
     private init?(
         _ backend: SharedBackend,
         _ port: Int?,
         _ addresses: ArraySlice<SocketAddress>,
-        end: UInt64,
+        deadline: UInt64,
         now: UInt64,
-        fault: (any Error)?
+        firstError: (any Error)?
     ) {
-        guard var address = addresses.first, now < end else { return nil }
+        guard var address = addresses.first, now < deadline else { return nil }
         if let port, address.port != nil { address.port = port }
         self.address = address
-        self.timeout = (end - now) / UInt64(addresses.count)
+        self.timeout = (deadline - now) / UInt64(addresses.count)
         self.backend = backend
         self.port = port
-        self.others = addresses.dropFirst()
-        self.end = end
-        self.fault = fault
+        self.remaining = addresses.dropFirst()
+        self.deadline = deadline
+        self.firstError = firstError
         if port == nil { backend.use(address) }
     }
 
     /// Whether no other address is left.
-    var isLast: Bool { self.others.isEmpty }
+    var isLast: Bool { self.remaining.isEmpty }
 
     /// Records a connect failure and returns the next step.
     package func failed(_ error: any Error, now: UInt64 = NIODeadline.now().uptimeNanoseconds) -> Step {
         let code = (error as? IOError)?.errnoCode
         // Local resource exhaustion says nothing about the address.
-        if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .over(error) }
+        if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .exhausted(error) }
         // A different port belongs to a different server.
         if self.port == nil { self.backend.failed(at: self.address) }
         // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
-        let fault = self.fault ?? (code == EADDRNOTAVAIL ? nil : error)
-        let rest = AddressFailover(self.backend, self.port, self.others, end: self.end, now: now, fault: fault)
+        let firstError = self.firstError ?? (code == EADDRNOTAVAIL ? nil : error)
+        let rest = AddressFailover(self.backend, self.port, self.remaining, deadline: self.deadline, now: now, firstError: firstError)
         if let rest { return .next(rest) }
-        self.backend.reachFailed(now: now)
-        return .over(fault ?? error)
+        self.backend.reportUnreachable(now: now)
+        return .exhausted(firstError ?? error)
     }
 }

@@ -12,22 +12,22 @@ package final class PoolOutage: Sendable {
     private static let restartTime: UInt64 = 10_000_000_000
 
     /// 0 while there is no outage.
-    private let began = Atomic<UInt64>(0)
+    private let startedAt = Atomic<UInt64>(0)
     private let count = Atomic<Int>(0)
 
     /// The number of requests waiting for the outage to end.
     package var waiting: Int { self.count.load(ordering: .relaxed) }
 
     /// Starts an outage unless one is in progress.
-    package func note(now: UInt64) {
-        _ = self.began.compareExchange(expected: 0, desired: max(1, now), ordering: .relaxed)
+    package func begin(now: UInt64) {
+        _ = self.startedAt.compareExchange(expected: 0, desired: max(1, now), ordering: .relaxed)
     }
 
     /// Ends the outage because a backend is reachable.
-    package func end() { if self.began.load(ordering: .relaxed) != 0 { self.began.store(0, ordering: .relaxed) } }
+    package func end() { if self.startedAt.load(ordering: .relaxed) != 0 { self.startedAt.store(0, ordering: .relaxed) } }
 
     /// Whether the outage is recent enough to be a backend restart.
-    package func isRecent(now: UInt64) -> Bool { now < self.began.load(ordering: .relaxed) &+ Self.restartTime }
+    package func isRecent(now: UInt64) -> Bool { now < self.startedAt.load(ordering: .relaxed) &+ Self.restartTime }
 
     /// Counts a waiting request; returns false if that would exceed `limit`.
     package func enter(limit: Int) -> Bool {

@@ -6,7 +6,7 @@ import Gossip
 /// Load balancing, health checks and cluster counts refer to a backend by its index in this list.
 package final class PoolBackendList: Sendable {
     /// Lists up to this size are searched linearly, which saves the memory of a dictionary.
-    private static let searchedMax = 8
+    private static let linearSearchMax = 8
 
     /// The backends from the configuration or from service discovery.
     package let configured: [Pool.Backend]
@@ -15,9 +15,9 @@ package final class PoolBackendList: Sendable {
     /// The gossip key of each backend.
     let keys: [BackendKey]
     /// Increases by one with each new list of the pool.
-    package let number: Int
+    package let generation: Int
     /// Each backend's index in the previous list, or nil if it is new.
-    package let formerIndices: [Int?]
+    package let previousIndices: [Int?]
     /// The backend indices by key; empty for a short list.
     private let indices: [BackendKey: Int]
     /// Whether backends may be missing: the list is empty or a host name does not resolve.
@@ -65,18 +65,18 @@ package final class PoolBackendList: Sendable {
         let former = configured.indices(in: previous?.configured ?? []).enumerated().map { index, former -> Int? in
             former.flatMap { previous?.backends[$0].endpoint == configured[index].address ? $0 : nil }
         }
-        self.number = (previous?.number ?? 0) + 1
-        self.formerIndices = former
+        self.generation = (previous?.generation ?? 0) + 1
+        self.previousIndices = former
         let left = Dictionary(grouping: leaving, by: \.name)
         self.backends = configured.enumerated().map { index, backend in
             if let previous, let index = former[index] { return previous.backends[index] }
             return left[backend.name]?.first { $0.endpoint == backend.address }
-                ?? SharedBackend(backend, pool: pool.name, failures: connectFailures)
+                ?? SharedBackend(backend, pool: pool.name, onConnectFailure: connectFailures)
         }
         let keys = self.backends.map(\.key)
         self.keys = keys
-        self.indices = keys.count <= Self.searchedMax ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
-        self.isIncomplete = configured.isEmpty || configured.contains(where: \.isLost)
+        self.indices = keys.count <= Self.linearSearchMax ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
+        self.isIncomplete = configured.isEmpty || configured.contains(where: \.isUnresolved)
         self.sticky = stickyKeys.flatMap { ring in
             pool.sticky.map {
                 StickyTable(
@@ -92,9 +92,9 @@ package final class PoolBackendList: Sendable {
     }
 
     /// Returns the indices in `before` of the backends that were removed.
-    func gone(from before: PoolBackendList) -> [Int] {
+    func removedIndices(from before: PoolBackendList) -> [Int] {
         var isGone = before.backends.map { _ in true }
-        for case let index? in self.formerIndices { isGone[index] = false }
+        for case let index? in self.previousIndices { isGone[index] = false }
         return isGone.indices.filter { isGone[$0] }
     }
 
@@ -112,5 +112,5 @@ package final class PoolBackendList: Sendable {
 
 extension Pool.Backend {
     /// Whether the backend's host name has no address.
-    var isLost: Bool { if case .host = self.address { self.resolved.isEmpty } else { false } }
+    var isUnresolved: Bool { if case .host = self.address { self.resolved.isEmpty } else { false } }
 }

@@ -10,7 +10,7 @@ package import Routing
 package struct PoolSettings: Sendable {
     package let name: String
     /// The pool name that marks requests for loop detection.
-    package let loopMark: PinnedString
+    package let loopToken: PinnedString
     /// The load balancing algorithm.
     package let algorithm: Pool.Algorithm
     /// The source of the hash key, or ``HashSource/none`` if the algorithm does not hash.
@@ -33,7 +33,7 @@ package struct PoolSettings: Sendable {
     package let isCritical: Bool
     package let isHTTP2: Bool
     /// Whether each backend chooses HTTP/2 or HTTP/1.1 in its TLS handshake.
-    package let agreesOnProtocol: Bool
+    package let negotiatesProtocol: Bool
     /// The maximum number of concurrent streams per HTTP/2 connection.
     package let concurrentStreams: Int
     /// Whether the backend request is aborted when the client half-closes its connection.
@@ -43,9 +43,9 @@ package struct PoolSettings: Sendable {
     /// The version of the PROXY header that connections begin with; nil for none.
     package let sendProxy: ProxyProtocolHeader.Version?
     /// Whether each request's host is sent to the backend as the TLS server name.
-    package let asksForHosts: Bool
+    package let usesHostAsSNI: Bool
     /// Whether a connection is reused only for the same client (PROXY protocol) or host (SNI).
-    package let keepsApart: Bool
+    package let partitionsConnections: Bool
     /// The retry policy, or nil for the default.
     package let retries: RetryPolicy?
     /// The percentage of requests that may be sent to a second backend, or nil for no limit.
@@ -53,7 +53,7 @@ package struct PoolSettings: Sendable {
 
     init(_ pool: Pool) {
         self.name = pool.name
-        self.loopMark = PinnedString(pool.name)
+        self.loopToken = PinnedString(pool.name)
         self.algorithm = pool.algorithm
         self.hashKey =
             switch pool.algorithm {
@@ -71,13 +71,13 @@ package struct PoolSettings: Sendable {
         self.queueTimeout = pool.queue.timeout.nanoseconds
         self.isCritical = pool.critical
         self.isHTTP2 = pool.isHTTP2
-        self.agreesOnProtocol = pool.tls?.agreesOnProtocol == true
+        self.negotiatesProtocol = pool.tls?.negotiatesProtocol == true
         self.concurrentStreams = pool.concurrentStreams
         self.abortsOnClose = pool.abortsOnClose
         self.buffersRequests = pool.buffersRequests
         self.sendProxy = pool.sendProxy.map { ProxyProtocolHeader.Version($0) }
-        self.asksForHosts = pool.tls?.asksForHosts == true
-        self.keepsApart = self.sendProxy != nil || self.asksForHosts
+        self.usesHostAsSNI = pool.tls?.usesRequestHostForSNI == true
+        self.partitionsConnections = self.sendProxy != nil || self.usesHostAsSNI
         self.retries = pool.retries.map { RetryPolicy($0) }
         self.retryBudget = (pool.retries ?? .defaults).budget
     }

@@ -36,13 +36,13 @@ package final class SharedPool: Sendable {
     package let activity = PoolActivity()
     private let isClustered: Bool
     private let connectFailures: ConnectFailureHandler
-    private let present: NIOLockedValueBox<PoolBackendList>
+    private let currentList: NIOLockedValueBox<PoolBackendList>
     /// The number of queued requests on all event loops.
     private let waitingTotal = Atomic<Int>(0)
     /// The arrival time of the oldest queued request on each event loop.
     private let oldestByLoop: [OldestWaiter]
     /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
-    private let nextSearch = Atomic<UInt64>(0)
+    private let nextResolutionAt = Atomic<UInt64>(0)
     private let failuresHandler = NIOLockedValueBox<(@Sendable (SharedBackend, BackendFailure) -> Void)?>(nil)
 
     /// Boxes an atomic timestamp so that it can be stored in an array.
@@ -85,15 +85,15 @@ package final class SharedPool: Sendable {
             return slots
         }
         self.stickyKeys = stickyKeys
-        let roster = PoolBackendList(
+        let backendList = PoolBackendList(
             pool.backends,
             of: settled,
-            previous: previous?.roster,
+            previous: previous?.backendList,
             isClustered: isClustered,
             stickyKeys: stickyKeys,
             connectFailures: connectFailures
         )
-        self.present = NIOLockedValueBox(roster)
+        self.currentList = NIOLockedValueBox(backendList)
         let state = pool.healthCheck == nil ? BackendState.up : .unchecked
         self.states = NIOLockedValueBox(pool.backends.map { _ in state })
         self.isServing = NIOLockedValueBox(state == .up)
@@ -103,9 +103,9 @@ package final class SharedPool: Sendable {
     /// The latest backend list.
     ///
     /// Event loops use the one in their snapshot, which lags slightly.
-    package var roster: PoolBackendList { self.present.withLockedValue { $0 } }
+    package var backendList: PoolBackendList { self.currentList.withLockedValue { $0 } }
 
-    var backends: [SharedBackend] { self.roster.backends }
+    var backends: [SharedBackend] { self.backendList.backends }
 
     /// Replaces the backend list and returns it.
     ///
@@ -113,17 +113,17 @@ package final class SharedPool: Sendable {
     ///
     /// Only the pool's supervisor calls this.
     func change(to backends: [Pool.Backend], leaving: [SharedBackend]) -> PoolBackendList {
-        let roster = PoolBackendList(
+        let backendList = PoolBackendList(
             backends,
             of: self.pool,
-            previous: self.roster,
+            previous: self.backendList,
             leaving: leaving,
             isClustered: self.isClustered,
             stickyKeys: self.stickyKeys,
             connectFailures: self.connectFailures
         )
-        self.present.withLockedValue { $0 = roster }
-        return roster
+        self.currentList.withLockedValue { $0 = backendList }
+        return backendList
     }
 
     /// Sets the handler for backends that reach the failure threshold.
@@ -136,15 +136,15 @@ package final class SharedPool: Sendable {
     /// Reports that a backend has reached the threshold of consecutive failures.
     ///
     /// Does not block.
-    package func failuresReached(backend: SharedBackend, _ last: BackendFailure) {
+    package func failureThresholdReached(backend: SharedBackend, _ last: BackendFailure) {
         self.failuresHandler.withLockedValue { $0 }?(backend, last)
     }
 
     /// Requests DNS lookups for unresolved backends after a request found no backend, at most once a second.
-    package func seek(now: UInt64) {
-        let next = self.nextSearch.load(ordering: .relaxed)
+    package func requestResolution(now: UInt64) {
+        let next = self.nextResolutionAt.load(ordering: .relaxed)
         guard now >= next,
-            self.nextSearch.compareExchange(expected: next, desired: now &+ 1_000_000_000, ordering: .relaxed).exchanged
+            self.nextResolutionAt.compareExchange(expected: next, desired: now &+ 1_000_000_000, ordering: .relaxed).exchanged
         else { return }
         self.connectFailures(self.settings.name, nil)
     }
@@ -155,7 +155,7 @@ package final class SharedPool: Sendable {
     ///
     /// The fence pairs with the one in ``enterQueue(loop:)``: either the request being queued sees the free slot when
     /// it checks again, or this call sees the request.
-    package func someoneWaitsAfterRelease() -> Bool {
+    package func hasWaitersAfterRelease() -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         return self.waiting > 0
     }

@@ -3,13 +3,13 @@ package import Balancing
 /// An immutable view of a pool that the control plane publishes to the event loops.
 package struct PoolSnapshot: Sendable {
     /// The backend list that all indices in the snapshot refer to.
-    package let roster: PoolBackendList
+    package let backendList: PoolBackendList
     /// The load balancing table.
     package let table: PickTable
     /// Whether each backend may receive new requests.
     package let isUsable: [Bool]
     /// Whether each backend is usable and has a nonzero weight.
-    let takesNew: [Bool]
+    let acceptsNewTraffic: [Bool]
     /// Whether each backend fails its health checks.
     ///
     /// Draining and ejection do not count as down.
@@ -22,7 +22,7 @@ package struct PoolSnapshot: Sendable {
     package let endsStreams: [Bool]
 
     /// Whether all backends are in use and none has requests or TCP streams that must be moved or closed.
-    package var isCalm: Bool {
+    package var isSteady: Bool {
         !self.keepsConnections.contains(false) && !self.isDown.contains(true) && !self.endsStreams.contains(true)
     }
 
@@ -30,7 +30,7 @@ package struct PoolSnapshot: Sendable {
     package var mayRecover: Bool { self.isUsable.isEmpty || zip(self.isUsable, self.isDrained).contains { !$0 && !$1 } }
 
     /// Whether in-flight requests should abandon a backend because it is down and another is usable.
-    package func mustLeave(_ index: Int) -> Bool {
+    package func shouldFailOver(_ index: Int) -> Bool {
         self.isDown[index] && !self.isUsable[index] && self.isUsable.contains(true)
     }
 
@@ -38,7 +38,7 @@ package struct PoolSnapshot: Sendable {
     ///
     /// That applies if the backend is down, past its drain deadline or has not responded for a while (`isSilent`).
     package func endsSession(at index: Int, isSilent: Bool) -> Bool {
-        guard !self.takesNew[index], isSilent || self.isDown[index] || self.endsStreams[index] else { return false }
-        return self.takesNew.contains(true)
+        guard !self.acceptsNewTraffic[index], isSilent || self.isDown[index] || self.endsStreams[index] else { return false }
+        return self.acceptsNewTraffic.contains(true)
     }
 }

@@ -18,9 +18,9 @@ extension PoolSupervisor {
         let assignment = CheckerAssignment(members: self.checkingMembers)
         var isChanged = false
         for index in backends {
-            let key = self.roster.keys[index].rawValue
+            let key = self.backendList.keys[index].rawValue
             let checkers = assignment.checkers(of: key, count: CheckerAssignment.candidateCount)
-            let isNew = self.judge(index) { $0.assigned(to: checkers, without: self.faultyMembers, now: $1) }
+            let isNew = self.updateVerdict(index) { $0.assigned(to: checkers, without: self.faultyMembers, now: $1) }
             if isNew { isChanged = true }
             // A check that was running before a reload has no checker here yet.
             if self.backends[index].verdict?.isChecking == true { self.beginChecks(of: index) }
@@ -31,13 +31,13 @@ extension PoolSupervisor {
     /// Applies an event to a backend's health verdict.
     ///
     /// Returns true if it changed; the caller must then call ``update()``.
-    func judge(
+    func updateVerdict(
         _ backend: Int,
         reason: String = "reported by other members",
         _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
     ) -> Bool {
         let now = self.now()
-        guard let change = self.backends[backend].judge(now: now, event) else { return false }
+        guard let change = self.backends[backend].updateVerdict(now: now, event) else { return false }
         self.perform(change.checks, backend: backend)
         switch change.verdict {
         case .unchanged: return false
@@ -45,7 +45,7 @@ extension PoolSupervisor {
             self.backends[backend].causes.cameUp()
             self.log(backend, "backend is up", [:])
             // Failures from before the downtime no longer count, since the backend is often a new process.
-            if self.backends[backend].ejection?.end(now: now) == true { self.returned(backend) }
+            if self.backends[backend].ejection?.end(now: now) == true { self.ejectionEnded(backend) }
         case .becameDown:
             self.backends[backend].causes.wentDown(reason, now: now)
             self.log(backend, "backend is down", ["reason": "\(reason)"])
@@ -69,9 +69,9 @@ extension PoolSupervisor {
     }
 
     /// Makes this node check all backends while none is up.
-    func setNeed(isUp: Bool) {
-        for index in self.backends.indices where self.backends[index].verdict?.isNeeded == isUp {
-            _ = self.judge(index) { $0.needed(!isUp, now: $1) }
+    func updateCheckDemand(isUp: Bool) {
+        for index in self.backends.indices where self.backends[index].verdict?.isPoolDown == isUp {
+            _ = self.updateVerdict(index) { $0.setPoolDown(!isUp, now: $1) }
         }
     }
 
@@ -80,7 +80,7 @@ extension PoolSupervisor {
         var isChanged = false
         for index in self.backends.indices {
             guard let next = self.backends[index].verdict?.nextEvent, next <= now else { continue }
-            if self.judge(index, { $0.tick(now: $1) }) { isChanged = true }
+            if self.updateVerdict(index, { $0.tick(now: $1) }) { isChanged = true }
         }
         return isChanged
     }
@@ -91,24 +91,24 @@ extension PoolSupervisor {
         let shared = self.backends[backend].shared
         let checker = HealthChecker(
             eventLoop: self.eventLoop,
-            pace: self.surroundings.checks.pace(on: self.eventLoop),
+            scheduler: self.environment.checks.scheduler(on: self.eventLoop),
             backend: shared,
             check: check,
             expecting: self.shared.expectedBody,
             sendProxy: self.shared.settings.sendProxy,
             tls: self.shared.tls,
-            isHTTP2: self.shared.settings.isHTTP2 || self.shared.settings.agreesOnProtocol,
+            isHTTP2: self.shared.settings.isHTTP2 || self.shared.settings.negotiatesProtocol,
             history: self.backends[backend].verdict?.state ?? .unchecked,
             seed: self.random.next(),
-            closeKept: { [closeKept = self.loops.closeKept] in closeKept(shared, $0) },
-            report: { [weak self] in self?.checked(shared, $0) }
+            closeIdleConnections: { [closeKept = self.loops.closeIdleConnections] in closeKept(shared, $0) },
+            report: { [weak self] in self?.checkCompleted(shared, $0) }
         )
         self.backends[backend].checker = checker
         checker.start()
     }
 
-    private func checked(_ shared: SharedBackend, _ conclusion: HealthCheckStateMachine.Conclusion) {
-        guard let backend = self.roster.index(of: shared) else { return }
+    private func checkCompleted(_ shared: SharedBackend, _ conclusion: HealthCheckStateMachine.Conclusion) {
+        guard let backend = self.backendList.index(of: shared) else { return }
         if conclusion.failure == nil {
             self.backends[backend].checkCounts.successes &+= 1
             self.backends[backend].passedCheckAt = self.now()
@@ -118,29 +118,29 @@ extension PoolSupervisor {
         guard let checker = self.backends[backend].checker else { return }
         let now = self.now()
         self.backends[backend].checkEnded(timeout: checker.lastTimeout, now: now)
-        let reason = conclusion.failure?.text(fault: checker.fault)
+        let reason = conclusion.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].causes.failedAgain(reason) }
-        self.found(checker.history, of: backend, reason: reason ?? "reported by other members")
-        self.reviewLast(backend)
+        self.applyCheckHistory(checker.history, of: backend, reason: reason ?? "reported by other members")
+        self.updateLastResort(backend)
     }
 
     /// With no backend up, decides from recent request outcomes whether a down backend still serves as a last resort.
-    private func reviewLast(_ backend: Int) {
+    private func updateLastResort(_ backend: Int) {
         guard self.backends[backend].state == .down, self.shared.pool.panicThreshold == nil,
-            self.backends[backend].isUsable != self.backends[backend].isBetterThanNone,
+            self.backends[backend].isUsable != self.backends[backend].isUsableAsLastResort,
             !self.isAnyUp
         else { return }
         self.updateSoon(isUrgent: true)
     }
 
     /// Applies the result of this node's health checks of a backend.
-    func found(_ history: CheckHistory, of backend: Int, reason: String) {
-        let (wasHearsay, wasDoubtful) = (self.backends[backend].isHearsay, self.backends[backend].isDoubtful)
-        let isChanged = self.judge(backend, reason: reason) { $0.checked(history, now: $1) }
+    func applyCheckHistory(_ history: CheckHistory, of backend: Int, reason: String) {
+        let (wasUnverifiedUp, wasUnverifiedDown) = (self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown)
+        let isChanged = self.updateVerdict(backend, reason: reason) { $0.recordCheck(history, now: $1) }
         let isBack = history.hasSucceeded && self.endEjection(of: backend)
-        let (isHearsay, isDoubtful) = (self.backends[backend].isHearsay, self.backends[backend].isDoubtful)
+        let (isUnverifiedUp, isUnverifiedDown) = (self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown)
         // Usability also depends on whether this node has verified the state itself.
-        if isChanged || isBack || wasHearsay != isHearsay || wasDoubtful != isDoubtful {
+        if isChanged || isBack || wasUnverifiedUp != isUnverifiedUp || wasUnverifiedDown != isUnverifiedDown {
             let isUrgent = self.backends[backend].isDown || !self.isAnyUp
             self.updateSoon(isUrgent: isUrgent)
         } else {
@@ -156,14 +156,14 @@ extension PoolSupervisor {
     private static let loggingInterval = Duration.seconds(60)
 
     /// Handles a backend that has reached the threshold of consecutive failures.
-    package func failuresReached(backend shared: SharedBackend, _ last: BackendFailure) {
-        guard let backend = self.roster.index(of: shared) else { return }
+    package func failureThresholdReached(backend shared: SharedBackend, _ last: BackendFailure) {
+        guard let backend = self.backendList.index(of: shared) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
-        _ = self.judge(backend) { $0.failed(now: $1) }
+        _ = self.updateVerdict(backend) { $0.requestsFailed(now: $1) }
         guard let limits = self.ejectionLimits else { return }
         let now = self.now()
         let ejected = self.backends.count(where: \.isEjected)
-        let isAllowed = ejected < limits.most(of: self.backends.count)
+        let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
         var ejection = self.backends[backend].ejection ?? PassiveEjection()
         let outcome = ejection.failuresReached(
             limits,
@@ -177,15 +177,15 @@ extension PoolSupervisor {
         case .ejected(let until):
             self.backends[backend].checkCounts.ejections &+= 1
             let seconds = (until - now).nanoseconds / 1_000_000_000
-            let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(last.text)"]
+            let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(last.message)"]
             self.log(backend, "backend ejected: too many consecutive failures", metadata)
-            let count = self.roster.failureRules?.threshold ?? 0
-            self.backends[backend].causes.ejected("\(count) consecutive failures, last: \(last.text)", now: now)
+            let count = self.backendList.failureRules?.threshold ?? 0
+            self.backends[backend].causes.ejected("\(count) consecutive failures, last: \(last.message)", now: now)
             self.updateSoon(isUrgent: true)
         case .limitReached:
             if let logged = self.backends[backend].limitLoggedAt, now - logged < Self.loggingInterval { break }
             self.backends[backend].limitLoggedAt = now
-            self.log(backend, "failing backend not ejected: ejection limit reached", ["reason": "\(last.text)"])
+            self.log(backend, "failing backend not ejected: ejection limit reached", ["reason": "\(last.message)"])
         case .alreadyEjected:
             break
         }
@@ -193,7 +193,7 @@ extension PoolSupervisor {
 
     /// The limits on ejections; nil where no backend may be ejected.
     private var ejectionLimits: PassiveEjection.Limits? {
-        guard self.roster.canEject, let health = self.shared.pool.passiveHealth else { return nil }
+        guard self.backendList.canEject, let health = self.shared.pool.passiveHealth else { return nil }
         return PassiveEjection.Limits(
             base: health.baseEjection,
             longest: health.maxEjection,
@@ -205,7 +205,7 @@ extension PoolSupervisor {
     func endEjections(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices where self.backends[index].ejection?.tick(now: now) == true {
-            self.returned(index)
+            self.ejectionEnded(index)
             isChanged = true
         }
         return isChanged
@@ -215,31 +215,31 @@ extension PoolSupervisor {
     ///
     /// Returns whether it did.
     private func endEjection(of backend: Int) -> Bool {
-        guard !self.backends[backend].isDown, self.backends[backend].ejection?.checked(now: self.now()) == true else {
+        guard !self.backends[backend].isDown, self.backends[backend].ejection?.checkSucceeded(now: self.now()) == true else {
             return false
         }
-        self.returned(backend)
+        self.ejectionEnded(backend)
         return true
     }
 
     /// Resets a backend's failure streak after its ejection.
-    private func returned(_ backend: Int) {
+    private func ejectionEnded(_ backend: Int) {
         self.backends[backend].shared.streak.recordSuccess()
         // The reset must not count as a successful request.
         _ = self.backends[backend].shared.streak.takeSuccess()
-        self.backends[backend].causes.returned()
+        self.backends[backend].causes.ejectionEnded()
         self.log(backend, "backend ejection ended", [:])
     }
 }
 
 extension HealthCheckStateMachine.Failure {
     /// Describes the failure for logs and reports, preferring the checker's `detail`.
-    fileprivate func text(fault: String?) -> String {
+    fileprivate func message(detail: String?) -> String {
         switch self {
-        case .connect: fault ?? "connection failed"
-        case .timeout: fault ?? "response timeout"
+        case .connect: detail ?? "connection failed"
+        case .timeout: detail ?? "response timeout"
         case .status(let status): "status \(status)"
-        case .invalidAnswer: fault ?? "invalid response"
+        case .invalidResponse: detail ?? "invalid response"
         }
     }
 }

@@ -9,20 +9,20 @@ extension PoolSupervisor {
     /// Updates the list of live members and their drain status.
     func apply(_ members: [ClusterView.Member]) {
         let names = Set(members.map(\.identity.name))
-        for name in self.othersInFlight.keys where !names.contains(name) { self.othersInFlight[name] = nil }
+        for name in self.remoteInFlight.keys where !names.contains(name) { self.remoteInFlight[name] = nil }
         self.members = members.map {
-            WaterFilling.Member(name: $0.identity.name, takesWork: !$0.facts.isDraining)
+            WaterFilling.Member(name: $0.identity.name, takesWork: !$0.metadata.isDraining)
         }
         let now = self.now()
         let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
         // The last remaining node must switch to local counts now, since the periodic refresh stops.
-        if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loops.offerRoom() }
+        if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loops.wakeQueuedRequests() }
         // If all members are draining, they must still run checks for the requests in flight.
-        let able = members.filter { !$0.facts.isDraining }
+        let able = members.filter { !$0.metadata.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
         guard checking != self.checkingMembers else { return }
         self.checkingMembers = checking
-        self.shareLimit()
+        self.updateLimitShare()
         self.assignChecks()
     }
 
@@ -30,13 +30,13 @@ extension PoolSupervisor {
     ///
     /// Otherwise limits would be wrong for up to a second, until the members report again.
     func receiveReports(to former: PoolSupervisor) {
-        let indices = self.roster.indices(in: former.roster)
-        self.ownLimit = former.ownLimit
+        let indices = self.backendList.indices(in: former.backendList)
+        self.limitShare = former.limitShare
         let now = self.now()
         if let coordinator = former.coordinator {
-            self.coordinator?.takeOver(from: coordinator, indices: indices, members: self.members, now: now)
+            self.coordinator?.inheritState(from: coordinator, indices: indices, members: self.members, now: now)
         }
-        for (member, counts) in former.othersInFlight {
+        for (member, counts) in former.remoteInFlight {
             let known = indices.enumerated().compactMap { index, former in
                 former.map { WaterFilling.Report.Count(backend: index, inFlight: counts[$0]) }
             }
@@ -46,50 +46,50 @@ extension PoolSupervisor {
 
     /// Discards the reports of a member that died, left or restarted.
     func forget(_ member: String) {
-        self.othersInFlight[member] = nil
-        self.shareLimit()
-        if self.coordinator?.forget(member) == true { self.loops.offerRoom() }
+        self.remoteInFlight[member] = nil
+        self.updateLimitShare()
+        if self.coordinator?.forget(member) == true { self.loops.wakeQueuedRequests() }
         var isChanged = false
-        for index in self.backends.indices where self.judge(index, { $0.gone(member, now: $1) }) { isChanged = true }
+        for index in self.backends.indices where self.updateVerdict(index, { $0.removeMember(member, now: $1) }) { isChanged = true }
         if isChanged { self.update() } else { self.scheduleNext() }
     }
 
     /// Creates or updates the coordinator if the pool balances by cluster-wide counts.
     func coordinate(_ backends: [PickTable.Backend], now: Duration) {
-        guard self.roster.isCoordinated, !self.isDormant else {
-            self.formerCoordinator = nil
+        guard self.backendList.isCoordinated, !self.isDormant else {
+            self.previousCoordinator = nil
             return
         }
         guard self.coordinator == nil else {
             self.coordinator?.setBackends(backends)
             return
         }
-        var coordinator = PoolCoordinator(node: self.surroundings.nodeName, backends: backends)
-        if let (former, indices) = self.formerCoordinator {
-            coordinator.takeOver(from: former, indices: indices, members: self.members, now: now)
+        var coordinator = PoolCoordinator(node: self.environment.nodeName, backends: backends)
+        if let (former, indices) = self.previousCoordinator {
+            coordinator.inheritState(from: former, indices: indices, members: self.members, now: now)
         } else if !self.members.isEmpty {
             coordinator.setMembers(self.members)
         }
-        self.formerCoordinator = nil
+        self.previousCoordinator = nil
         self.coordinator = coordinator
     }
 
     /// Applies a member's in-flight counts.
     func receive(_ report: WaterFilling.Report, from member: String, at time: Duration) {
         // Thousands of dormant pools get an empty report every two seconds, and only the first one changes anything.
-        if self.isDormant, report.counts.isEmpty, !report.hasWork, self.othersInFlight[member] != nil { return }
-        var counts = self.othersInFlight[member] ?? self.backends.map { _ in 0 }
+        if self.isDormant, report.counts.isEmpty, !report.hasLoad, self.remoteInFlight[member] != nil { return }
+        var counts = self.remoteInFlight[member] ?? self.backends.map { _ in 0 }
         for count in report.counts where counts.indices.contains(count.backend) {
             counts[count.backend] = count.inFlight
         }
-        self.othersInFlight[member] = counts
-        if self.isUnused, report.hasWork { self.beginUse() }
-        self.shareLimit()
-        if self.coordinator?.receive(report, from: member, now: time) == true { self.loops.offerRoom() }
+        self.remoteInFlight[member] = counts
+        if self.isUnused, report.hasLoad { self.markUsed() }
+        self.updateLimitShare()
+        if self.coordinator?.receive(report, from: member, now: time) == true { self.loops.wakeQueuedRequests() }
     }
 
     /// Sets the members whose health reports are ignored.
-    func distrust(_ members: Set<String>) {
+    func setFaultyMembers(_ members: Set<String>) {
         guard members != self.faultyMembers else { return }
         self.faultyMembers = members
         self.assignChecks()
@@ -97,16 +97,16 @@ extension PoolSupervisor {
 
     /// Applies a member's health report and returns whether the backend's verdict changed.
     func receive(_ observation: ClusterHealthState.Observation, about backend: Int, from member: String) -> Bool {
-        self.judge(backend) { $0.heard(from: member, observation, now: $1) }
+        self.updateVerdict(backend) { $0.receiveReport(from: member, observation, now: $1) }
     }
 
     /// Returns this node's in-flight counts for sending to other members.
     func publishLoad(at time: Duration) -> WaterFilling.Report {
-        self.lookForFirstWork()
+        self.activateIfUsed()
         guard !self.isDormant else { return WaterFilling.Report(counts: []) }
         self.publishLimit()
         if let published = self.coordinator?.publish(now: time) {
-            if published.hasMoreRoom { self.loops.offerRoom() }
+            if published.hasMoreRoom { self.loops.wakeQueuedRequests() }
             return published.report
         }
         return WaterFilling.Report(
@@ -118,28 +118,28 @@ extension PoolSupervisor {
 
     /// Updates the backends' traffic shares and returns whether the pool has load.
     func refresh(at time: Duration) -> Bool {
-        self.lookForFirstWork()
+        self.activateIfUsed()
         self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
-        if self.coordinator?.refresh(now: time) == true { self.loops.offerRoom() }
+        if self.coordinator?.refresh(now: time) == true { self.loops.wakeQueuedRequests() }
         return self.coordinator?.isIdle == false
     }
 
     /// Updates the backends' success rates.
     ///
     /// Called every 250 ms.
-    func reviewOutcomes() {
-        guard self.roster.isCoordinated, !self.isDormant else { return }
+    func updateSuccessRates() {
+        guard self.backendList.isCoordinated, !self.isDormant else { return }
         var isChanged = false
-        for index in self.backends.indices where self.backends[index].reviewOutcomes() { isChanged = true }
+        for index in self.backends.indices where self.backends[index].updateSuccessRate() { isChanged = true }
         if isChanged { self.update() }
     }
 
     /// Whether another member had anything in flight when it last reported.
-    var hasWorkElsewhere: Bool { self.othersInFlight.values.contains { $0.contains { $0 > 0 } } }
+    var hasRemoteLoad: Bool { self.remoteInFlight.values.contains { $0.contains { $0 > 0 } } }
 
     /// The number of requests that other members last reported in flight at a backend.
-    package func inFlightElsewhere(_ backend: Int) -> Int {
-        self.othersInFlight.values.reduce(0) { $0 &+ ($1.indices.contains(backend) ? $1[backend] : 0) }
+    package func remoteInFlightCount(_ backend: Int) -> Int {
+        self.remoteInFlight.values.reduce(0) { $0 &+ ($1.indices.contains(backend) ? $1[backend] : 0) }
     }
 }
 
@@ -150,28 +150,28 @@ extension PoolSupervisor {
     ///
     /// This saves work with thousands of rarely used Ingresses. A pool with limits is never dormant, since they must be
     /// shared from the first request.
-    var isDormant: Bool { self.isUnused && !self.roster.hasLimits }
+    var isDormant: Bool { self.isUnused && !self.backendList.hasLimits }
 
-    private func lookForFirstWork() {
-        if self.isUnused, self.backends.contains(where: \.hasUnreviewedWork) { self.beginUse() }
+    private func activateIfUsed() {
+        if self.isUnused, self.backends.contains(where: \.hasRecentTraffic) { self.markUsed() }
     }
 
     /// Marks the pool as unused after a period without traffic on any member.
-    func endUse() {
+    func markUnused() {
         guard !self.isUnused, self.shared.pool.origin != nil else { return }
         self.isUnused = true
         guard self.isDormant else { return }
-        for index in self.backends.indices { self.backends[index].forgetOutcomes() }
+        for index in self.backends.indices { self.backends[index].resetSuccessRate() }
         if self.coordinator.take() != nil { self.update() }
     }
 
-    private func beginUse() {
+    private func markUsed() {
         let wasDormant = self.isDormant
         self.isUnused = false
-        guard wasDormant, self.roster.isCoordinated else { return }
+        guard wasDormant, self.backendList.isCoordinated else { return }
         self.update()
         // Replay the known counts, since the next report for an idle pool may take seconds.
-        for (member, counts) in self.othersInFlight {
+        for (member, counts) in self.remoteInFlight {
             let known = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
             self.receive(WaterFilling.Report(counts: known), from: member, at: self.now())
         }
@@ -180,7 +180,7 @@ extension PoolSupervisor {
 
 extension WaterFilling.Report {
     /// Whether requests are arriving or in flight.
-    var hasWork: Bool { self.arrivalRate ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
+    var hasLoad: Bool { self.arrivalRate ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
 }
 
 // MARK: Pool-level `max_connections`
@@ -188,21 +188,21 @@ extension WaterFilling.Report {
 /// The pool's limit is divided among the cluster members like a backend's.
 extension PoolSupervisor {
     /// Recomputes this node's share of the limit from the members' reports.
-    func shareLimit() {
+    func updateLimitShare() {
         guard let slots = self.shared.slots, let max = self.shared.pool.maxConnections else { return }
-        let limit = self.ownLimit.limit(
+        let limit = self.limitShare.limit(
             max: max,
-            others: self.othersInFlight.values.reduce(0) { $0 + $1.reduce(0, +) },
-            nodes: Set(self.checkingMembers).union([self.surroundings.nodeName]).count,
-            isKnown: !self.othersInFlight.isEmpty
+            others: self.remoteInFlight.values.reduce(0) { $0 + $1.reduce(0, +) },
+            nodes: Set(self.checkingMembers).union([self.environment.nodeName]).count,
+            isKnown: !self.remoteInFlight.isEmpty
         )
-        if slots.setLimit(limit) { self.loops.offerRoom() }
+        if slots.setLimit(limit) { self.loops.wakeQueuedRequests() }
     }
 
     /// Records the in-flight count that is being reported to other members.
     func publishLimit() {
         guard let slots = self.shared.slots else { return }
-        self.ownLimit.publish(slots.count)
-        self.shareLimit()
+        self.limitShare.publish(slots.count)
+        self.updateLimitShare()
     }
 }

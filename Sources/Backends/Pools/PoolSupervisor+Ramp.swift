@@ -9,7 +9,7 @@ extension PoolSupervisor {
     private static let startTolerance = Duration.milliseconds(250)
 
     /// The fraction of its weight that a backend gets during slow start.
-    package func warmth(_ index: Int, now: Duration) -> Double {
+    package func slowStartFactor(_ index: Int, now: Duration) -> Double {
         self.slowStart?.factor(upSince: self.backends[index].upSince, now: now) ?? 1
     }
 

@@ -16,10 +16,10 @@ package import NIOCore
 package final class PoolSupervisor: @unchecked Sendable {
     package let shared: SharedPool
     /// The current backend list, which all indices refer to.
-    package private(set) var roster: PoolBackendList
+    package private(set) var backendList: PoolBackendList
     /// The state of each backend.
     package internal(set) var backends: [SupervisedBackend]
-    let surroundings: PoolEnvironment
+    let environment: PoolEnvironment
     let eventLoop: any EventLoop
     let loops: EventLoopCallbacks
     private let logger: Logger
@@ -28,7 +28,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Whether a new snapshot is scheduled, and how soon.
     private var pendingUpdate = PendingUpdate.none
     /// The time it took to build the last snapshot.
-    private var updateTime = Duration.zero
+    private var updateDuration = Duration.zero
     private var timer: Scheduled<Void>?
     private var timerDue: Duration?
     private(set) var table: PickTable
@@ -38,9 +38,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     // MARK: Removed backends
 
     /// Removed backends that may still have requests in flight.
-    package var leaving: [RemovedBackend] = []
+    package var removedBackends: [RemovedBackend] = []
     /// The accumulated health check counters of removed backends.
-    package private(set) var formerChecks = HealthCheckCounters()
+    package private(set) var removedCheckCounts = HealthCheckCounters()
 
     // MARK: The cluster
 
@@ -51,21 +51,21 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The live members, in the coordinator's format.
     var members: [WaterFilling.Member] = []
     /// The in-flight counts of other members, by member name and backend index.
-    var othersInFlight: [String: [Int]] = [:]
+    var remoteInFlight: [String: [Int]] = [:]
     @Boxed var coordinator: PoolCoordinator?
     /// Whether the pool is defined outside the configuration file and has had no recent traffic; see ``isDormant``.
     var isUnused: Bool
     /// The previous list's coordinator and each current backend's index in it, kept until a new coordinator exists.
-    @Boxed var formerCoordinator: (PoolCoordinator, indices: [Int?])?
+    @Boxed var previousCoordinator: (PoolCoordinator, indices: [Int?])?
     /// This node's share of the pool-level `max_connections`.
-    var ownLimit = ClusterConnectionLimit()
+    var limitShare = ClusterConnectionLimit()
 
     /// Creates a supervisor, which is inactive until ``start()``.
     ///
     /// On a reload, remaining backends inherit their state from `previous`.
     package init(
         shared: SharedPool,
-        surroundings: PoolEnvironment,
+        environment: PoolEnvironment,
         eventLoop: any EventLoop,
         logger: Logger,
         seed: UInt64,
@@ -73,50 +73,50 @@ package final class PoolSupervisor: @unchecked Sendable {
         loops: EventLoopCallbacks
     ) {
         self.shared = shared
-        let roster = shared.roster
-        self.roster = roster
-        self.surroundings = surroundings
+        let backendList = shared.backendList
+        self.backendList = backendList
+        self.environment = environment
         self.eventLoop = eventLoop
         self.logger = logger
         self.loops = loops
         self.random = FastGenerator(seed: seed)
         let (check, formerCheck) = (shared.pool.healthCheck, previous?.shared.pool.healthCheck)
-        let now = surroundings.now()
+        let now = environment.now()
         self.backends = Self.records(
-            of: roster,
+            of: backendList,
             former: previous?.backends ?? [],
-            indices: previous.map { roster.indices(in: $0.roster) } ?? roster.backends.map { _ in nil },
+            indices: previous.map { backendList.indices(in: $0.backendList) } ?? backendList.backends.map { _ in nil },
             rules: SupervisedBackend.PoolContext(
-                nodeName: surroundings.nodeName,
+                nodeName: environment.nodeName,
                 check: check,
                 isSameCheck: check?.kind == formerCheck?.kind && check?.port == formerCheck?.port,
-                canEject: roster.canEject,
+                canEject: backendList.canEject,
                 now: now
             ),
             joinedAt: previous == nil ? nil : now
         )
         self.isUnused = shared.pool.origin != nil && previous?.isUnused != false
-        self.checkingMembers = previous?.checkingMembers ?? [surroundings.nodeName]
+        self.checkingMembers = previous?.checkingMembers ?? [environment.nodeName]
         self.table = PickTable(
             algorithm: BalancingAlgorithm(shared.pool.algorithm),
             backends: [],
             reusing: previous?.table,
-            cursor: previous == nil ? Self.cursor(surroundings, seed: seed) : nil
+            cursor: previous == nil ? Self.cursor(environment, seed: seed) : nil
         )
         // The existing checkers keep running for the previous supervisor until this one starts.
         for index in self.backends.indices { self.backends[index].checker = nil }
         self.rebuild()
         // A host name's addresses may have changed along with the reload.
         for backend in self.backends where backend.shared.setAddresses(of: backend.configured) {
-            loops.moved(backend.shared)
+            loops.addressesChanged(backend.shared)
         }
     }
 
     /// Returns the initial round robin position.
     ///
     /// It differs per cluster node to avoid lockstep, and is random without a cluster.
-    private static func cursor(_ surroundings: PoolEnvironment, seed: UInt64) -> RoundRobinCursor {
-        surroundings.isClustered ? RoundRobinCursor(node: surroundings.nodeName) : RoundRobinCursor(phase: seed)
+    private static func cursor(_ environment: PoolEnvironment, seed: UInt64) -> RoundRobinCursor {
+        environment.isClustered ? RoundRobinCursor(node: environment.nodeName) : RoundRobinCursor(phase: seed)
     }
 
     /// Builds the state records for a backend list.
@@ -124,16 +124,16 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// `indices` maps each backend to its index in `former`, or nil if it is new. `joinedAt` is when the new ones were
     /// added, if known.
     private static func records(
-        of roster: PoolBackendList,
+        of backendList: PoolBackendList,
         former: [SupervisedBackend],
         indices: [Int?],
         rules: SupervisedBackend.PoolContext,
         joinedAt: Duration?
     ) -> [SupervisedBackend] {
-        roster.backends.indices.map { index in
+        backendList.backends.indices.map { index in
             SupervisedBackend(
                 index,
-                in: roster,
+                in: backendList,
                 former: indices[index].map { former[$0] },
                 rules: rules,
                 joinedAt: joinedAt
@@ -144,30 +144,30 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Switches to a new backend list; the caller must then call ``update()``.
     ///
     /// `gone` holds the indices of removed backends. `joinedAt` is when the new ones were added, if known.
-    func setRoster(_ roster: PoolBackendList, gone: [Int], joinedAt: Duration?) {
+    func setBackendList(_ backendList: PoolBackendList, gone: [Int], joinedAt: Duration?) {
         for index in gone {
             self.backends[index].checker?.stop()
-            self.formerChecks.add(self.backends[index].checkCounts)
+            self.removedCheckCounts.add(self.backends[index].checkCounts)
         }
-        let indices = roster.formerIndices
-        self.roster = roster
+        let indices = backendList.previousIndices
+        self.backendList = backendList
         self.backends = Self.records(
-            of: roster,
+            of: backendList,
             former: self.backends,
             indices: indices,
             rules: SupervisedBackend.PoolContext(
-                nodeName: self.surroundings.nodeName,
+                nodeName: self.environment.nodeName,
                 check: self.shared.pool.healthCheck,
                 isSameCheck: true,
-                canEject: roster.canEject,
+                canEject: backendList.canEject,
                 now: self.now()
             ),
             joinedAt: joinedAt
         )
-        self.othersInFlight = self.othersInFlight.mapValues { counts in
+        self.remoteInFlight = self.remoteInFlight.mapValues { counts in
             indices.map { index in index.map { counts[$0] } ?? 0 }
         }
-        self.formerCoordinator = self.coordinator.map { ($0, indices) }
+        self.previousCoordinator = self.coordinator.map { ($0, indices) }
         self.coordinator = nil
     }
 
@@ -181,10 +181,10 @@ package final class PoolSupervisor: @unchecked Sendable {
             return list
         }
         return PoolSnapshot(
-            roster: self.roster,
+            backendList: self.backendList,
             table: self.table,
             isUsable: list(\.isUsable),
-            takesNew: list { $0.isUsable && $0.weight > 0 },
+            acceptsNewTraffic: list { $0.isUsable && $0.weight > 0 },
             isDown: list(\.isDown),
             keepsConnections: list { $0.isUsable || $0.keepsSessions },
             isDrained: list { $0.state == .draining },
@@ -212,12 +212,12 @@ package final class PoolSupervisor: @unchecked Sendable {
     }
 
     /// Applies operator overrides and publishes a snapshot if any changed.
-    func apply(_ overrides: [BackendOverrides]?) { if self.note(overrides) { self.update() } }
+    func apply(_ overrides: [BackendOverrides]?) { if self.storeOverrides(overrides) { self.update() } }
 
     /// Stores the overrides for each backend; nil clears them all.
     ///
     /// Returns true if any changed. The caller must then call ``update()``.
-    func note(_ overrides: [BackendOverrides]?) -> Bool {
+    func storeOverrides(_ overrides: [BackendOverrides]?) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
             let new = overrides?[index] ?? BackendOverrides()
@@ -244,9 +244,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     }
 
     /// The delay per backend during which changes are batched into one snapshot.
-    private static let pauseForBackend = Duration.microseconds(10)
+    private static let batchDelayPerBackend = Duration.microseconds(10)
     /// The shortest delay that is worth a timer.
-    private static let shortestPause = Duration.milliseconds(2)
+    private static let batchDelayMin = Duration.milliseconds(2)
 
     /// Schedules one new snapshot for all backends that change in the meantime.
     ///
@@ -254,8 +254,8 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// loop iteration. Otherwise large pools wait briefly, because thousands of backends come up one by one at startup
     /// and each snapshot takes linear time.
     func updateSoon(isUrgent: Bool) {
-        let pause = Self.pauseForBackend * self.backends.count
-        let isNow = isUrgent || pause < Self.shortestPause
+        let batchDelay = Self.batchDelayPerBackend * self.backends.count
+        let isNow = isUrgent || batchDelay < Self.batchDelayMin
         let pending = isNow ? PendingUpdate.now : .later
         guard pending.rawValue > self.pendingUpdate.rawValue else { return }
         self.pendingUpdate = pending
@@ -265,7 +265,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             self.eventLoop.execute { finish() }
         } else {
             // On a slow host, too, snapshots take at most a fifth of the event loop's time.
-            let delay = max(pause, self.updateTime * 4)
+            let delay = max(batchDelay, self.updateDuration * 4)
             self.eventLoop.scheduleTask(in: .nanoseconds(Int64(clamping: delay.nanoseconds))) { finish() }
         }
     }
@@ -273,11 +273,11 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Builds a snapshot and publishes it to the event loops.
     package func update() {
         let begin = Self.now
-        defer { self.updateTime = Self.now - begin }
+        defer { self.updateDuration = Self.now - begin }
         self.pendingUpdate = .none
         self.rebuild()
         self.loops.publish(self.snapshot)
-        self.setNeed(isUp: self.isAnyUp)
+        self.updateCheckDemand(isUp: self.isAnyUp)
         self.scheduleNext()
     }
 
@@ -293,12 +293,12 @@ package final class PoolSupervisor: @unchecked Sendable {
             self.backends[index].endsStreams = self.backends[index].mustEndStreams(of: pool, wall: wall)
             self.backends[index].sessionsEnd = self.backends[index].endOfSessions(of: pool)
         }
-        let zones = self.surroundings.zone.map { own in
+        let zones = self.environment.zone.map { own in
             ZonePlan.isNear(zones: self.backends.map(\.configured.zone), own: own)
         }
         let tiers = BackupTiers(
             self.backends.indices.map { index in
-                self.backends[index].choice(warmth: self.warmth(index, now: now), isNear: zones?[index] ?? true)
+                self.backends[index].pickTableEntry(slowStartFactor: self.slowStartFactor(index, now: now), isNear: zones?[index] ?? true)
             }
         )
         self.coordinate(tiers.inUse, now: now)
@@ -311,8 +311,8 @@ package final class PoolSupervisor: @unchecked Sendable {
         )
         let states = self.backends.map(\.state)
         self.isAnyUp = states.contains(.up)
-        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isHearsay }
-        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isHearsay }
+        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isUnverifiedUp }
+        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isUnverifiedUp }
         self.shared.activity.wake()
         self.shared.states.withLockedValue { $0 = states }
         self.shared.isServing.withLockedValue { $0 = isServing }
@@ -331,12 +331,12 @@ package final class PoolSupervisor: @unchecked Sendable {
         let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configured.backup).min()
         for index in self.backends.indices {
             let standsIn =
-                tierInUse.map(self.backends[index].goesBefore(tier:)) ?? self.backends[index].isBetterThanNone
+                tierInUse.map(self.backends[index].takesPrecedence(tier:)) ?? self.backends[index].isUsableAsLastResort
             if standsIn { self.backends[index].isUsable = true }
-            if self.backends[index].isLost { self.backends[index].isUsable = false }
+            if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
         }
         if !self.backends.contains(where: \.isUsable) {
-            self.shared.outage.note(now: now.nanoseconds)
+            self.shared.outage.begin(now: now.nanoseconds)
         } else if !wasUsable {
             self.shared.outage.end()
         }
@@ -349,7 +349,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         guard self.isRunning else { return }
         guard !self.isRampStale else { return self.update() }
         let (now, slowStart) = (self.now(), self.slowStart)
-        var next: Duration? = .earlier(self.nextDrainEnd(now: now), self.nextLeavingEnd)
+        var next: Duration? = .earlier(self.nextDrainEnd(now: now), self.nextRemovalDeadline)
         // Loop by index, since an iterator would copy each large record.
         for index in self.backends.indices {
             next = .earlier(next, self.backends[index].nextEvent(slowStart, now: now))
@@ -360,7 +360,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.timerDue = due
         let delay = TimeAmount.nanoseconds(Int64(clamping: max(.zero, due - now).nanoseconds))
         let supervisor = NIOLoopBound(self, eventLoop: self.eventLoop)
-        self.timer = self.eventLoop.scheduleTask(in: delay) { supervisor.value.timePassed() }
+        self.timer = self.eventLoop.scheduleTask(in: delay) { supervisor.value.timerFired() }
     }
 
     /// Updates the timer for one backend's next event.
@@ -371,19 +371,19 @@ package final class PoolSupervisor: @unchecked Sendable {
         if let due = self.backends[backend].verdict?.nextEvent, due < timerDue { self.scheduleNext() }
     }
 
-    private func timePassed() {
+    private func timerFired() {
         self.timerDue = nil
         self.timer = nil
         let now = self.now()
         var isChanged = self.endEjections(now: now)
-        self.endLeavingStreams(now: now)
+        self.closeExpiredStreams(now: now)
         if self.tickVerdicts(now: now) { isChanged = true }
         let isRamping = self.slowStart != nil && self.backends.contains { $0.rampStart != nil }
         if isChanged || isRamping || self.areDrainsStale { self.update() } else { self.scheduleNext() }
     }
 
     /// The current time of the supervisor's clock.
-    package func now() -> Duration { self.surroundings.now() }
+    package func now() -> Duration { self.environment.now() }
 
     /// The monotonic clock's time.
     package static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }

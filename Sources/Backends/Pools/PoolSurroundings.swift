@@ -32,12 +32,12 @@ package struct PoolEnvironment: Sendable {
 ///
 /// Confined to the control event loop.
 final class LazyCheckScheduler: @unchecked Sendable {
-    private var pace: HealthCheckScheduler?
+    private var scheduler: HealthCheckScheduler?
 
-    func pace(on eventLoop: any EventLoop) -> HealthCheckScheduler {
-        let pace = self.pace ?? HealthCheckScheduler(eventLoop: eventLoop)
-        self.pace = pace
-        return pace
+    func scheduler(on eventLoop: any EventLoop) -> HealthCheckScheduler {
+        let scheduler = self.scheduler ?? HealthCheckScheduler(eventLoop: eventLoop)
+        self.scheduler = scheduler
+        return scheduler
     }
 }
 
@@ -47,26 +47,26 @@ extension PoolSupervisor {
         /// Sends a snapshot to all event loops.
         package var publish: (PoolSnapshot) -> Void
         /// Makes queued requests check for a free slot.
-        package var offerRoom: () -> Void
+        package var wakeQueuedRequests: () -> Void
         /// Closes the remaining TCP streams of a removed backend.
         package var endStreams: (SharedBackend) -> Void
         /// Retires connections to addresses that a backend no longer has.
-        package var moved: (SharedBackend) -> Void
+        package var addressesChanged: (SharedBackend) -> Void
         /// Closes a backend's idle connections and reports on the control loop whether there were any.
-        package var closeKept: (SharedBackend, @escaping @Sendable (Bool) -> Void) -> Void
+        package var closeIdleConnections: (SharedBackend, @escaping @Sendable (Bool) -> Void) -> Void
 
         package init(
             publish: @escaping (PoolSnapshot) -> Void,
-            offerRoom: @escaping () -> Void,
+            wakeQueuedRequests: @escaping () -> Void,
             endStreams: @escaping (SharedBackend) -> Void = { _ in },
-            moved: @escaping (SharedBackend) -> Void = { _ in },
-            closeKept: @escaping (SharedBackend, @escaping @Sendable (Bool) -> Void) -> Void = { $1(false) }
+            addressesChanged: @escaping (SharedBackend) -> Void = { _ in },
+            closeIdleConnections: @escaping (SharedBackend, @escaping @Sendable (Bool) -> Void) -> Void = { $1(false) }
         ) {
             self.publish = publish
-            self.offerRoom = offerRoom
+            self.wakeQueuedRequests = wakeQueuedRequests
             self.endStreams = endStreams
-            self.moved = moved
-            self.closeKept = closeKept
+            self.addressesChanged = addressesChanged
+            self.closeIdleConnections = closeIdleConnections
         }
     }
 }

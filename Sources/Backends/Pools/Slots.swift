@@ -14,14 +14,14 @@ package final class SlotCounter: Sendable {
     package var count: Int { self.taken.load(ordering: .relaxed) }
 
     /// The number of slots, or `Int.max` without a limit.
-    package var most: Int { self.limit.load(ordering: .relaxed) }
+    package var capacity: Int { self.limit.load(ordering: .relaxed) }
 
     /// The number of free slots.
-    package var room: Int { max(0, self.most - self.count) }
+    package var available: Int { max(0, self.capacity - self.count) }
 
-    package var hasRoom: Bool { self.room > 0 }
+    package var hasFreeSlot: Bool { self.available > 0 }
 
-    package var isLimited: Bool { self.most != .max }
+    package var isLimited: Bool { self.capacity != .max }
 
     /// Acquires a slot; false when there is none.
     package func acquire() -> Bool {
@@ -40,7 +40,7 @@ package final class SlotCounter: Sendable {
     }
 
     /// Acquires a slot even beyond the limit, for a resource that already exists.
-    package func acquireAnyway() { self.taken.wrappingAdd(1, ordering: .relaxed) }
+    package func forceAcquire() { self.taken.wrappingAdd(1, ordering: .relaxed) }
 
     package func release() {
         let left = self.taken.wrappingSubtract(1, ordering: .relaxed).newValue

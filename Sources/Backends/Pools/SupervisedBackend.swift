@@ -63,26 +63,26 @@ package struct SupervisedBackend: Sendable {
     /// the running pool.
     init(
         _ index: Int,
-        in roster: PoolBackendList,
+        in backendList: PoolBackendList,
         former: SupervisedBackend?,
         rules: PoolContext,
         joinedAt: Duration?
     ) {
-        self = former ?? SupervisedBackend(index, in: roster, joinedAt: joinedAt)
-        self.entry = (roster.configured, index)
+        self = former ?? SupervisedBackend(index, in: backendList, joinedAt: joinedAt)
+        self.entry = (backendList.configured, index)
         self.verdict = Self.verdict(former: former, rules: rules, isAdded: former != nil || joinedAt != nil)
         if self.verdict?.state != .down { self.causes.cameUp() }
         if !rules.canEject {
             self.ejection = nil
-            self.causes.returned()
+            self.causes.ejectionEnded()
         }
-        self.causes.setLost(self.isLost, now: rules.now)
+        self.causes.setUnresolved(self.isUnresolved, now: rules.now)
     }
 
     /// Creates the record of a new backend.
-    private init(_ index: Int, in roster: PoolBackendList, joinedAt: Duration?) {
-        self.entry = (roster.configured, index)
-        self.shared = roster.backends[index]
+    private init(_ index: Int, in backendList: PoolBackendList, joinedAt: Duration?) {
+        self.entry = (backendList.configured, index)
+        self.shared = backendList.backends[index]
         self.joinedAt = joinedAt
         self.totals = self.shared.load.totals
     }
@@ -97,7 +97,7 @@ package struct SupervisedBackend: Sendable {
         // A backend that was in use keeps serving until the new check marks it down.
         let wasInUse = former.map { $0.isUsable || $0.keepsSessions } ?? false
         return ClusterHealthState(
-            own: rules.nodeName,
+            nodeName: rules.nodeName,
             timing: timing,
             state: wasInUse ? .up : .unchecked,
             isAdded: isAdded,
@@ -116,7 +116,7 @@ extension SupervisedBackend {
     var weight: Int { self.overrides.weight(configured: self.configured.weight) }
 
     /// Whether the backend's host name has no address.
-    var isLost: Bool { self.configured.isLost }
+    var isUnresolved: Bool { self.configured.isUnresolved }
 
     /// Whether the backend fails its health checks.
     ///
@@ -124,19 +124,19 @@ extension SupervisedBackend {
     var isDown: Bool { self.verdict?.state == .down }
 
     /// Whether other members report the backend as down and at most one local check has confirmed it.
-    var isDoubtful: Bool { self.verdict?.isDoubtful ?? false }
+    var isUnverifiedDown: Bool { self.verdict?.isDownOnlyByPeers ?? false }
 
     /// Whether only other members report the backend as up, as at startup.
     ///
     /// This node may be unable to reach it.
-    var isHearsay: Bool { self.verdict.map { $0.state == .up && !$0.isReached } ?? false }
+    var isUnverifiedUp: Bool { self.verdict.map { $0.state == .up && !$0.isReached } ?? false }
 
     var condition: BackendCondition {
         BackendCondition(
             check: self.verdict?.state,
             isEjected: self.isEjected,
             isDraining: self.overrides.isDraining,
-            isLost: self.isLost
+            isUnresolved: self.isUnresolved
         )
     }
 
@@ -146,10 +146,10 @@ extension SupervisedBackend {
     var upSince: Duration? { self.verdict.map(\.upSince) ?? self.joinedAt }
 
     /// Whether the backend may serve without being up if no other backend can.
-    var isBetterThanNone: Bool {
+    var isUsableAsLastResort: Bool {
         switch self.state {
         case .ejected: true
-        case .down: self.isDoubtful || self.isOverloaded
+        case .down: self.isUnverifiedDown || self.isOverloaded
         // A newly added backend is awaiting its first check.
         case .unchecked: self.joinedAt != nil
         case .up, .draining: false
@@ -160,7 +160,7 @@ extension SupervisedBackend {
     /// traffic.
     ///
     /// At startup, checks finish in random order, and a standby database must not receive writes by accident.
-    func goesBefore(tier: Int) -> Bool {
+    func takesPrecedence(tier: Int) -> Bool {
         self.state == .unchecked && self.joinedAt == nil && self.configured.backup < tier
     }
 
@@ -179,7 +179,7 @@ extension SupervisedBackend {
 
     private mutating func collectSuccess(now: Duration) {
         guard self.verdict != nil, self.shared.streak.takeSuccess() else { return }
-        self.verdict?.served(now: now)
+        self.verdict?.requestsSucceeded(now: now)
         self.overload.requestSucceeded()
     }
 
@@ -190,14 +190,14 @@ extension SupervisedBackend {
     }
 
     /// Returns the backend's entry for the load balancing table.
-    func choice(warmth: Double, isNear: Bool) -> PickTable.Backend {
+    func pickTableEntry(slowStartFactor: Double, isNear: Bool) -> PickTable.Backend {
         var choice = PickTable.Backend(
             name: self.shared.name,
             weight: self.weight,
             isUsable: self.isUsable,
             load: self.shared.load,
             maxConnections: self.configured.maxConnections,
-            share: Float(warmth) * self.successFactor.factor,
+            share: Float(slowStartFactor) * self.successFactor.factor,
             isNear: isNear
         )
         choice.keepsSessions = self.keepsSessions
@@ -206,7 +206,7 @@ extension SupervisedBackend {
     }
 
     /// Updates the success rate and returns whether the backend's traffic share changed.
-    mutating func reviewOutcomes() -> Bool {
+    mutating func updateSuccessRate() -> Bool {
         let totals = self.shared.load.totals
         let failed = totals.failed &- self.totals.failed
         let ended = totals.ended &- self.totals.ended
@@ -215,12 +215,12 @@ extension SupervisedBackend {
     }
 
     /// Whether requests are in flight or have finished since the last success rate update.
-    var hasUnreviewedWork: Bool { self.shared.load.inFlight > 0 || self.shared.load.totals.ended != self.totals.ended }
+    var hasRecentTraffic: Bool { self.shared.load.inFlight > 0 || self.shared.load.totals.ended != self.totals.ended }
 
-    mutating func forgetOutcomes() { (self.totals, self.successFactor) = (self.shared.load.totals, SuccessFactor()) }
+    mutating func resetSuccessRate() { (self.totals, self.successFactor) = (self.shared.load.totals, SuccessFactor()) }
 
     /// Applies an event to the verdict; nil without one.
-    mutating func judge(
+    mutating func updateVerdict(
         now: Duration,
         _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
     ) -> ClusterHealthState.Change? {

@@ -22,10 +22,10 @@ struct StickyKey: Sendable {
     /// The size in bytes of a cookie's content and signature.
     private static let sealedLength = Tag.length + 4 + macLength
     /// The length of a cookie value in base64url characters.
-    static let textLength = (sealedLength * 4 + 2) / 3
+    static let encodedLength = (sealedLength * 4 + 2) / 3
     private static let macLength = 16
 
-    private let codes: HMACSHA256
+    private let hmac: HMACSHA256
 
     init(secret: SymmetricKey, pool: String, cookie: String) {
         // Length prefixes make the encoding of the two names unambiguous.
@@ -35,25 +35,25 @@ struct StickyKey: Sendable {
             names += Array(name.utf8)
         }
         let key = HKDFSHA256.key(from: secret, salt: Array("apus sticky 1".utf8), info: names, count: 32)
-        self.codes = HMACSHA256(key: key)
+        self.hmac = HMACSHA256(key: key)
     }
 
     func tag(of backend: String) -> Tag {
-        Tag(bytes: Array(self.codes.code(of: [0] + Array(backend.utf8)).prefix(Tag.length)))
+        Tag(bytes: Array(self.hmac.authenticationCode(of: [0] + Array(backend.utf8)).prefix(Tag.length)))
     }
 
     /// The bytes of a signed cookie, to be written in base64url.
     func seal(_ content: Content) -> [UInt8] {
         let plain = content.tag.bytes + Self.bytes(of: content.issued)
-        return plain + self.codes.code(of: [1] + plain).prefix(Self.macLength)
+        return plain + self.hmac.authenticationCode(of: [1] + plain).prefix(Self.macLength)
     }
 
     /// The content of a signed cookie; nil when it was not signed with this key.
     func open(_ sealed: [UInt8]) -> Content? {
         guard sealed.count == Self.sealedLength else { return nil }
         let plain = Array(sealed.prefix(Tag.length + 4))
-        let expected = self.codes.code(of: [1] + plain).prefix(Self.macLength)
-        guard areEqual(Array(expected), Array(sealed.suffix(Self.macLength))) else { return nil }
+        let expected = self.hmac.authenticationCode(of: [1] + plain).prefix(Self.macLength)
+        guard constantTimeEqual(Array(expected), Array(sealed.suffix(Self.macLength))) else { return nil }
         let issued = plain[Tag.length...].reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
         return Content(tag: Tag(bytes: Array(plain.prefix(Tag.length))), issued: issued)
     }

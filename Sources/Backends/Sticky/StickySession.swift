@@ -41,18 +41,18 @@ package struct StickySession {
     package var backend: Int?
     /// The backend indices of the configuration entry that the cookie names, if it was issued before the entry had
     /// several addresses.
-    package var entry: [Int] = []
+    package var entryBackends: [Int] = []
     /// When Apus issued the cookie, in Unix seconds.
     var issued: UInt32 = 0
     package var result = Result.new
     /// The hash key that selects the same fallback backend on every node.
     ///
     /// Nil leaves the choice to the pool's algorithm.
-    package var substituteKey: UInt64?
+    package var fallbackKey: UInt64?
     /// Whether the request has a sticky cookie, valid or not, that must be stripped.
     package var hasCookie = false
     /// Whether the cookie should be reissued before it expires.
-    package var isOld = false
+    package var needsRenewal = false
     /// Whether other nodes know the cookie's backend, so the client keeps the cookie although another backend serves
     /// it.
     package var isKnownElsewhere = false

@@ -12,9 +12,9 @@ package final class StickyTable: Sendable {
     /// Other hosts of the domain may have set some too.
     private static let candidatesMax = 4
     /// The maximum number of removed backends' tags that are remembered.
-    private static let formerMax = 1_024
+    private static let removedTagsMax = 1_024
     /// The time within which all nodes of a cluster learn of a new backend.
-    private static let newsTime: UInt32 = 60
+    private static let propagationSeconds: UInt32 = 60
 
     let kind: StickySettings.Kind
     package let name: [UInt8]
@@ -28,9 +28,9 @@ package final class StickyTable: Sendable {
     /// For each backend, its tag under each key.
     private let tags: [[StickyKey.Tag]]
     /// The same tags by backend name.
-    private let known: [String: [StickyKey.Tag]]
+    private let tagsByName: [String: [StickyKey.Tag]]
     /// The tags of removed backends.
-    private let former: Set<StickyKey.Tag>
+    private let removedTags: Set<StickyKey.Tag>
     private let ring: KeyRing
     /// Whether other nodes have the pool too, and may know of backends sooner.
     private let isShared: Bool
@@ -78,23 +78,23 @@ package final class StickyTable: Sendable {
         self.isShared = isShared
         let before = previous?.ring == ring && previous?.name == self.name ? previous : nil
         let tags = backends.map { backend in
-            before?.known[backend.name] ?? keys.map { $0.tag(of: backend.name) }
+            before?.tagsByName[backend.name] ?? keys.map { $0.tag(of: backend.name) }
         }
         self.tags = tags
-        let known = Dictionary(zip(backends.map(\.name), tags), uniquingKeysWith: { first, _ in first })
-        self.known = known
+        let tagsByName = Dictionary(zip(backends.map(\.name), tags), uniquingKeysWith: { first, _ in first })
+        self.tagsByName = tagsByName
         self.backends = keys.indices.map { key in
             Dictionary(tags.enumerated().map { ($1[key], $0) }, uniquingKeysWith: { first, _ in first })
         }
-        let entries = Dictionary(grouping: backends.indices.filter { backends[$0].entry != nil }) { place in
-            backends[place].entry ?? ""
+        let entries = Dictionary(grouping: backends.indices.filter { backends[$0].entry != nil }) { index in
+            backends[index].entry ?? ""
         }
         self.entries = keys.map { key in
             Dictionary(entries.map { (key.tag(of: $0), $1) }, uniquingKeysWith: { first, _ in first })
         }
-        let left = before?.known.filter { known[$0.key] == nil }.flatMap(\.value) ?? []
-        let former = (before?.former ?? []).union(left).subtracting(tags.joined())
-        self.former = former.count <= Self.formerMax ? former : Set(left.prefix(Self.formerMax))
+        let left = before?.tagsByName.filter { tagsByName[$0.key] == nil }.flatMap(\.value) ?? []
+        let removedTags = (before?.removedTags ?? []).union(left).subtracting(tags.joined())
+        self.removedTags = removedTags.count <= Self.removedTagsMax ? removedTags : Set(left.prefix(Self.removedTagsMax))
         self.nameHashes = backends.map { backend in
             Array(backend.name.utf8).withUnsafeBytes { XXH64.hash($0) }
         }
@@ -113,7 +113,7 @@ package final class StickyTable: Sendable {
     }
 
     /// Whether Apus issues the cookie rather than the application.
-    package var isOwn: Bool { if case .cookie = self.kind { true } else { false } }
+    package var isProxyCookie: Bool { if case .cookie = self.kind { true } else { false } }
 
     // MARK: Requests
 
@@ -123,94 +123,94 @@ package final class StickyTable: Sendable {
     package func read(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer, now: UInt32) -> StickySession {
         var session = StickySession()
         var candidates = 0
-        for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
-            var pairs = CookiePairs(parser.field(index).value.slice(of: bytes))
+        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+            var pairs = CookiePairs(parser.header(index).value.slice(of: bytes))
             while let pair = pairs.next() {
                 guard self.name.withUnsafeBytes({ pair.hasName($0) }) else { continue }
                 session.hasCookie = true
                 candidates += 1
                 guard candidates <= Self.candidatesMax, session.backend == nil else { continue }
-                self.look(at: pair.value, now: now, &session)
+                self.readCookie(at: pair.value, now: now, &session)
             }
         }
         return session
     }
 
     /// Reads one cookie into the session, unless an earlier one had a better result.
-    private func look(at value: UnsafeRawBufferPointer, now: UInt32, _ session: inout StickySession) {
-        if self.isOwn {
-            self.lookAtOwn(value, now: now, &session)
+    private func readCookie(at value: UnsafeRawBufferPointer, now: UInt32, _ session: inout StickySession) {
+        if self.isProxyCookie {
+            self.readProxyCookie(value, now: now, &session)
         } else {
             if session.result == .new, !value.isEmpty {
-                session.substituteKey = StickyCookieTag.withoutTag(value) { XXH64.hash($0) }
+                session.fallbackKey = StickyCookieTag.withoutTag(value) { XXH64.hash($0) }
             }
             guard let token = StickyCookieTag.token(of: value), let bytes = Base64.decode(token, as: .url) else { return }
-            self.settle(StickyKey.Tag(bytes: bytes), &session)
+            self.resolve(StickyKey.Tag(bytes: bytes), &session)
         }
     }
 
-    private func lookAtOwn(_ value: UnsafeRawBufferPointer, now: UInt32, _ session: inout StickySession) {
+    private func readProxyCookie(_ value: UnsafeRawBufferPointer, now: UInt32, _ session: inout StickySession) {
         if session.result == .new { session.result = .invalid }
-        guard value.count == StickyKey.textLength, let sealed = Base64.decode(value, as: .url) else { return }
-        for (place, key) in self.keys.enumerated() {
+        guard value.count == StickyKey.encodedLength, let sealed = Base64.decode(value, as: .url) else { return }
+        for (index, key) in self.keys.enumerated() {
             guard let content = key.open(sealed) else { continue }
             // Another node's clock may be ahead.
             let age = now > content.issued ? now - content.issued : 0
             session.issued = content.issued
             if let lifetime = self.lifetime {
                 guard age <= lifetime else { return }
-                session.isOld = age >= lifetime / 2
+                session.needsRenewal = age >= lifetime / 2
             }
-            if place > 0 { session.isOld = true }
-            self.settle(content.tag, &session, keys: place...place)
-            let isNews = self.isShared && age < Self.newsTime && !self.former.contains(content.tag)
-            if session.result == .removed, isNews {
+            if index > 0 { session.needsRenewal = true }
+            self.resolve(content.tag, &session, keys: index...index)
+            let mayBeNewBackend = self.isShared && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
+            if session.result == .removed, mayBeNewBackend {
                 session.isKnownElsewhere = true
                 // The same key on all nodes that do not know the backend.
-                session.substituteKey = content.tag.bytes.withUnsafeBytes { XXH64.hash($0) }
+                session.fallbackKey = content.tag.bytes.withUnsafeBytes { XXH64.hash($0) }
             }
             return
         }
     }
 
     /// Looks up the backend for a tag and records the result in `session`.
-    private func settle(_ tag: StickyKey.Tag, _ session: inout StickySession, keys: ClosedRange<Int>? = nil) {
-        for place in keys ?? 0...(self.keys.count - 1) {
-            guard let backend = self.backends[place][tag] else { continue }
+    private func resolve(_ tag: StickyKey.Tag, _ session: inout StickySession, keys: ClosedRange<Int>? = nil) {
+        for index in keys ?? 0...(self.keys.count - 1) {
+            guard let backend = self.backends[index][tag] else { continue }
             session.backend = backend
             session.result = .kept
             return
         }
-        for place in keys ?? 0...(self.keys.count - 1) {
-            guard let entry = self.entries[place][tag] else { continue }
-            session.entry = entry
+        for index in keys ?? 0...(self.keys.count - 1) {
+            guard let entry = self.entries[index][tag] else { continue }
+            session.entryBackends = entry
             session.result = .kept
             return
         }
         // A tag in an application's cookie has no signature, so an unknown one may be anything.
-        session.result = self.isOwn ? .removed : .invalid
+        session.result = self.isProxyCookie ? .removed : .invalid
     }
 
     /// Chooses one of an entry's backends by rendezvous hashing, so a key keeps its backend while that exists.
-    package func choice(of entry: [Int], key: UInt64) -> Int? {
+    package func chooseBackend(of entry: [Int], key: UInt64) -> Int? {
         entry.max { one, other in
-            (key ^ self.nameHashes[one]) &* Self.spread < (key ^ self.nameHashes[other]) &* Self.spread
+            (key ^ self.nameHashes[one]) &* Self.hashMultiplier < (key ^ self.nameHashes[other]) &* Self.hashMultiplier
         }
     }
 
     /// 2^64 divided by the golden ratio, for Fibonacci hashing.
-    private static let spread: UInt64 = 0x9E37_79B9_7F4A_7C15
+    private static let hashMultiplier: UInt64 = 0x9E37_79B9_7F4A_7C15
 
     // MARK: Responses
 
     /// Whether the cookie's domain depends on the request.
-    package var hasDomain: Bool { self.domain != nil }
+    package var hasDynamicDomain: Bool { self.domain != nil }
 
     /// Returns the request-dependent `Domain` attribute.
     ///
     /// Empty if the domain is static or the template yields an invalid one.
     package func domain(for request: RequestView) -> [UInt8] {
-        guard let domain = self.domain?.text(TemplateValues(request: request)), NameSyntax.isDomain(domain) else {
+        guard let domain = self.domain?.render(TemplateValues(request: request)), NameSyntax.isDomain(domain) else {
             return []
         }
         return Array("; Domain=\(domain)".utf8)
@@ -219,7 +219,7 @@ package final class StickyTable: Sendable {
     /// Returns the `Set-Cookie` header that binds a client to a backend, and `Cache-Control: private`.
     ///
     /// `domain` comes from ``domain(for:)``.
-    package func lines(backend: Int, now: UInt32, isSecure: Bool, domain: [UInt8] = []) -> [UInt8] {
+    package func responseHeaders(backend: Int, now: UInt32, isSecure: Bool, domain: [UInt8] = []) -> [UInt8] {
         let sealed = self.keys[0].seal(StickyKey.Content(tag: self.tags[backend][0], issued: now))
         let attributes = isSecure ? self.attributes.secure : self.attributes.plain
         return Array("Set-Cookie: ".utf8) + self.name + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url) + domain

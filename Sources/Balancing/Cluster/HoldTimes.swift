@@ -17,11 +17,11 @@ struct HoldTimeEstimator: Sendable {
     private var counts: [SIMD8<Float>]
 
     /// The weight of one exchange in the new mean.
-    private static let share: Float = 0.01
+    private static let sampleWeight: Float = 0.01
     /// The number of exchanges with the pool's mean hold time that are added to each backend's record.
     private static let prior: Float = 5
     /// The decay factor applied to the sums on each update.
-    private static let memory: Float = 0.9
+    private static let decay: Float = 0.9
     /// The shortest hold time that is distinguished from zero, in seconds.
     private static let shortest: Float = 1e-6
 
@@ -31,7 +31,7 @@ struct HoldTimeEstimator: Sendable {
     }
 
     /// Inherits the measurements of a previous backend list, whose vectors `carry` converts to the new layout.
-    mutating func takeOver(from old: HoldTimeEstimator, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
+    mutating func inheritState(from old: HoldTimeEstimator, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         mean = old.mean
         (rates, sums, counts) = (carry(old.rates), carry(old.sums), carry(old.counts))
     }
@@ -40,7 +40,7 @@ struct HoldTimeEstimator: Sendable {
     mutating func record(_ position: Int, seconds: Float, count: Int) {
         let number = Float(count)
         let kept = exponential(number * -0.010_050_336)
-        mean += (mean == 0 ? 1 : count == 1 ? Self.share : 1 - kept) * (seconds / number - mean)
+        mean += (mean == 0 ? 1 : count == 1 ? Self.sampleWeight : 1 - kept) * (seconds / number - mean)
         sums[position / 8][position % 8] += seconds
         counts[position / 8][position % 8] += number
     }
@@ -51,8 +51,8 @@ struct HoldTimeEstimator: Sendable {
         for number in rates.indices {
             let seconds = (sums[number] + Self.prior * mean) / (counts[number] + Self.prior)
             rates[number] = 1 / seconds.replacing(with: Self.shortest, where: seconds .< Self.shortest)
-            sums[number] *= Self.memory
-            counts[number] *= Self.memory
+            sums[number] *= Self.decay
+            counts[number] *= Self.decay
         }
     }
 }

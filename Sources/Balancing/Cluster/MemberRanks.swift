@@ -25,14 +25,14 @@ struct MemberRanks: Sendable {
     ///
     /// After each change a node prefers backends that still serve other nodes' requests, so a rotation should outlast a
     /// request. Short requests allow short rotations, which spread a light load sooner.
-    static func turnMilliseconds(meanHoldSeconds: Float) -> UInt64 { meanHoldSeconds < 0.05 ? 100 : 2_000 }
+    static func rotationMilliseconds(meanHoldSeconds: Float) -> UInt64 { meanHoldSeconds < 0.05 ? 100 : 2_000 }
 
     /// The number of comparisons needed to recompute the ranks.
     var cost: Int { others.count * backends.count }
 
     /// This node's rank at each backend in a rotation, from 0 to the number of peers.
-    func ranks(turn: UInt64) -> [Int] {
-        let shift = turn == 0 ? 0 : HashMixer.mix(turn)
+    func ranks(rotation: UInt64) -> [Int] {
+        let shift = rotation == 0 ? 0 : HashMixer.mix(rotation)
         return backends.map { backend in
             let mine = HashMixer.mix(own ^ backend ^ shift)
             return others.reduce(0) { $0 + (HashMixer.mix($1 ^ backend ^ shift) < mine ? 1 : 0) }
@@ -41,6 +41,6 @@ struct MemberRanks: Sendable {
 
     /// The named node's rank at each backend in rotation 0, from 0 to the number of peers.
     static func ranks(of own: String, among others: [String], backends: [String]) -> [Int] {
-        MemberRanks(of: own, among: others, backends: backends).ranks(turn: 0)
+        MemberRanks(of: own, among: others, backends: backends).ranks(rotation: 0)
     }
 }

@@ -22,9 +22,9 @@ struct PeerLoads: Sendable {
         var counts: [SIMD8<Float>] = []
         var rate: Float = 0
         /// When the last report came.
-        var at: Duration?
+        var receivedAt: Duration?
         /// The share of its exchanges that is in the near tier.
-        var nearPart: Float = 1
+        var nearShare: Float = 1
     }
 
     /// The largest accepted count.
@@ -44,20 +44,20 @@ struct PeerLoads: Sendable {
     }
 
     /// Inherits the reports for a previous backend list, whose vectors `carry` converts to the new layout.
-    mutating func takeOver(from old: PeerLoads, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
+    mutating func inheritState(from old: PeerLoads, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         indices = old.indices
         entries = old.entries.map { entry in
             var entry = entry
             // A report for an empty backend list has no counts, but still applies to the new backends.
-            if entry.at != nil { entry.counts = carry(entry.counts) }
+            if entry.receivedAt != nil { entry.counts = carry(entry.counts) }
             return entry
         }
         recount()
     }
 
     /// Drops members that are not alive any more, and adds new ones.
-    mutating func keep(_ living: [WaterFilling.Member]) {
-        entries = living.map { member in
+    mutating func retain(_ live: [WaterFilling.Member]) {
+        entries = live.map { member in
             indices[member.name].map { entries[$0] } ?? Entry(name: member.name)
         }
         indices = Dictionary(entries.enumerated().map { ($1.name, $0) }, uniquingKeysWith: { first, _ in first })
@@ -66,7 +66,7 @@ struct PeerLoads: Sendable {
 
     /// Drops the reports of one member.
     mutating func forget(_ member: String) {
-        if let place = indices[member] { entries[place] = Entry(name: member) }
+        if let slot = indices[member] { entries[slot] = Entry(name: member) }
         recount()
     }
 
@@ -83,33 +83,33 @@ struct PeerLoads: Sendable {
         now: Duration,
         layout: TierLayout,
         rates: [SIMD8<Float>],
-        left: inout [SIMD8<Float>]
+        remoteInFlight: inout [SIMD8<Float>]
     ) {
-        guard let place = indices[member] else { return }
-        if entries[place].counts.isEmpty {
-            entries[place].counts = Array(repeating: .zero, count: layout.vectorCount)
+        guard let slot = indices[member] else { return }
+        if entries[slot].counts.isEmpty {
+            entries[slot].counts = Array(repeating: .zero, count: layout.vectorCount)
         }
-        let age = entries[place].at.map { Float((now - $0) / .seconds(1)) } ?? 0
-        for number in left.indices {
+        let age = entries[slot].receivedAt.map { Float((now - $0) / .seconds(1)) } ?? 0
+        for number in remoteInFlight.indices {
             // Rounding must not make the estimate negative.
-            let rest = left[number] - entries[place].counts[number] * exponential(rates[number] * -max(0, age))
-            left[number] = rest.replacing(with: 0, where: rest .< 0)
-            sums[number] -= entries[place].counts[number]
+            let rest = remoteInFlight[number] - entries[slot].counts[number] * exponential(rates[number] * -max(0, age))
+            remoteInFlight[number] = rest.replacing(with: 0, where: rest .< 0)
+            sums[number] -= entries[slot].counts[number]
         }
         for count in report.counts where layout.positions.indices.contains(count.backend) {
             let position = layout.positions[count.backend]
-            entries[place].counts[position / 8][position % 8] = Float(min(max(0, count.inFlight), Self.countMax))
+            entries[slot].counts[position / 8][position % 8] = Float(min(max(0, count.inFlight), Self.countMax))
         }
-        for number in left.indices {
-            left[number] += entries[place].counts[number]
-            sums[number] += entries[place].counts[number]
+        for number in remoteInFlight.indices {
+            remoteInFlight[number] += entries[slot].counts[number]
+            sums[number] += entries[slot].counts[number]
         }
-        if let rate = report.arrivalRate, rate >= 0 { entries[place].rate = Float(min(rate, Self.rateMax)) }
-        entries[place].at = now
-        entries[place].nearPart = Self.nearPart(entries[place].counts, layout: layout)
+        if let rate = report.arrivalRate, rate >= 0 { entries[slot].rate = Float(min(rate, Self.rateMax)) }
+        entries[slot].receivedAt = now
+        entries[slot].nearShare = Self.nearShare(entries[slot].counts, layout: layout)
     }
 
-    private static func nearPart(_ counts: [SIMD8<Float>], layout: TierLayout) -> Float {
+    private static func nearShare(_ counts: [SIMD8<Float>], layout: TierLayout) -> Float {
         guard layout.tiers.count > 1 else { return 1 }
         let sums = layout.tiers.map { vectors in vectors.reduce(Float(0)) { $0 + counts[$1].sum() } }
         let total = sums[0] + sums[1]
@@ -117,29 +117,29 @@ struct PeerLoads: Sendable {
     }
 
     /// Adds each member's reported counts, decayed by their age.
-    func add(to left: inout [SIMD8<Float>], rates: [SIMD8<Float>], now: Duration) {
+    func add(to remoteInFlight: inout [SIMD8<Float>], rates: [SIMD8<Float>], now: Duration) {
         for entry in entries {
-            guard let at = entry.at else { continue }
+            guard let at = entry.receivedAt else { continue }
             let age = Float(max(.zero, now - at) / .seconds(1))
-            for number in left.indices { left[number] += entry.counts[number] * exponential(rates[number] * -age) }
+            for number in remoteInFlight.indices { remoteInFlight[number] += entry.counts[number] * exponential(rates[number] * -age) }
         }
     }
 
     /// Whether any member has reported at or after a time.
-    func isKnown(since time: Duration) -> Bool {
-        entries.contains { entry in entry.at.map { $0 >= time } ?? false }
+    func hasReport(since time: Duration) -> Bool {
+        entries.contains { entry in entry.receivedAt.map { $0 >= time } ?? false }
     }
 
     /// Estimates the in-flight work that peers have sent to each tier since their last reports.
-    func unseen(hold: Float, now: Duration) -> (near: Float, far: Float) {
+    func unreported(hold: Float, now: Duration) -> (near: Float, far: Float) {
         guard hold > 0 else { return (0, 0) }
         var sums: (near: Float, far: Float) = (0, 0)
         for entry in entries {
-            guard let at = entry.at else { continue }
+            guard let at = entry.receivedAt else { continue }
             let age = Float(max(.zero, now - at) / .seconds(1))
             let sent = entry.rate * hold * (1 - exponential(-age / hold))
-            sums.near += sent * entry.nearPart
-            sums.far += sent * (1 - entry.nearPart)
+            sums.near += sent * entry.nearShare
+            sums.far += sent * (1 - entry.nearShare)
         }
         return sums
     }

@@ -22,7 +22,7 @@ package struct PoolCoordinator: Sendable {
     private var limits: [ClusterConnectionLimit]
     /// Backends that have a `max_connections`.
     private var limited: [Int] = []
-    private var own: [Int]
+    private var localInFlight: [Int]
     private var seen: [BackendLoad.Totals]
     /// The total number of picks as of the last report.
     private var arrivals: Int
@@ -44,7 +44,7 @@ package struct PoolCoordinator: Sendable {
         board = SharedTargets(policy.layout)
         self.backends = backends
         limits = backends.map { _ in ClusterConnectionLimit() }
-        own = backends.map(\.load.inFlight)
+        localInFlight = backends.map(\.load.inFlight)
         seen = backends.map(\.load.totals)
         arrivals = 0
         arrivals = picks
@@ -71,17 +71,17 @@ package struct PoolCoordinator: Sendable {
     ///
     /// `indices` gives each backend's previous index, or nil if it is new. `members` lists all live members, with or
     /// without this node.
-    package mutating func takeOver(
+    package mutating func inheritState(
         from old: PoolCoordinator,
         indices: [Int?],
         members: [WaterFilling.Member],
         now: Duration
     ) {
-        for (index, place) in indices.enumerated() {
-            guard let place else { continue }
-            (limits[index], own[index], seen[index]) = (old.limits[place], old.own[place], old.seen[place])
+        for (index, oldIndex) in indices.enumerated() {
+            guard let oldIndex else { continue }
+            (limits[index], localInFlight[index], seen[index]) = (old.limits[oldIndex], old.localInFlight[oldIndex], old.seen[oldIndex])
         }
-        policy.takeOver(from: old.policy, indices: indices)
+        policy.inheritState(from: old.policy, indices: indices)
         // Picks since the last report have not been reported yet.
         arrivals = picks &- max(0, old.picks &- old.arrivals)
         hadWork = old.hadWork || !old.isIdle
@@ -91,7 +91,7 @@ package struct PoolCoordinator: Sendable {
     }
 
     /// The total picks of the current backends when the counters were last read.
-    private var picks: Int { zip(own, seen).reduce(0) { $0 &+ $1.0 &+ $1.1.ended } }
+    private var picks: Int { zip(localInFlight, seen).reduce(0) { $0 &+ $1.0 &+ $1.1.ended } }
 
     /// Sets the live members, with or without this node, and drops all other members' reports.
     ///
@@ -130,24 +130,24 @@ package struct PoolCoordinator: Sendable {
 
     /// Returns this node's report on every backend, and whether a backend's limit rose.
     package mutating func publish(now: Duration) -> (report: WaterFilling.Report, hasMoreRoom: Bool) {
-        look()
+        readCounters()
         let total = picks
-        let report = policy.publish(own: own, arrivals: max(0, total &- arrivals), now: now)
+        let report = policy.publish(own: localInFlight, arrivals: max(0, total &- arrivals), now: now)
         arrivals = total
-        for index in limited { limits[index].publish(own[index]) }
+        for index in limited { limits[index].publish(localInFlight[index]) }
         return (report, writeLimits())
     }
 
     /// Recomputes the targets, writes them to the board and returns whether a backend's limit rose.
     @discardableResult
     package mutating func refresh(now: Duration) -> Bool {
-        look()
+        readCounters()
         isIdle = !hadWork
         hadWork = false
         let wasCoordinated = policy.isCoordinated
-        policy.refresh(own: own, now: now)
+        policy.refresh(own: localInFlight, now: now)
         if policy.isCoordinated {
-            let (targets, left) = (policy.targetVectors, policy.leftVectors)
+            let (targets, left) = (policy.targetVectors, policy.remoteInFlightVectors)
             for number in targets.indices {
                 // 1 / 0 is infinity, which is the right score for a backend without a share.
                 board.block(number).writeReciprocals(1 / targets[number])
@@ -159,13 +159,13 @@ package struct PoolCoordinator: Sendable {
     }
 
     /// Reads the event loops' counters.
-    private mutating func look() {
+    private mutating func readCounters() {
         for index in backends.indices {
-            own[index] = max(0, backends[index].load.inFlight)
+            localInFlight[index] = max(0, backends[index].load.inFlight)
             let totals = backends[index].load.totals
             let (ended, held) = (totals.ended &- seen[index].ended, totals.nanoseconds &- seen[index].nanoseconds)
             if ended > 0 { policy.recordHold(backend: index, seconds: Double(held) * 1e-9, count: ended) }
-            if ended > 0 || own[index] > 0 { hadWork = true }
+            if ended > 0 || localInFlight[index] > 0 { hadWork = true }
             seen[index] = totals
         }
     }

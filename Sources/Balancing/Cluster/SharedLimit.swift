@@ -17,13 +17,13 @@
 /// reports lost, the overshoot was up to 20 of 100.
 package struct ClusterConnectionLimit: Sendable {
     /// This node's last two reports about the backend.
-    private var told: (last: Int, before: Int) = (0, 0)
+    private var reported: (last: Int, before: Int) = (0, 0)
 
     package init() {}
 
     /// Records the in-flight count that this node reported to its peers.
     package mutating func publish(_ inFlight: Int) {
-        told = (inFlight, told.last)
+        reported = (inFlight, reported.last)
     }
 
     /// This node's in-flight limit.
@@ -38,7 +38,7 @@ package struct ClusterConnectionLimit: Sendable {
         // Members that drain are not counted as nodes here, but still hold exchanges.
         guard nodes > 1 else { return Swift.max(0, max - others) }
         guard isKnown else { return (max + nodes - 1) / nodes }
-        let own = min(told.last, told.before)
+        let own = min(reported.last, reported.before)
         let free = max - others - own
         guard free > 0 else { return Swift.max(0, own + free) }
         return min(max, own + (free + nodes - 1) / nodes)

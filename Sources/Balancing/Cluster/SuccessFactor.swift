@@ -7,11 +7,11 @@
 /// It is updated every 250 ms, and older outcomes decay by 10 % each time. With little traffic it stays near 1.
 package struct SuccessFactor: Sendable, Equatable {
     /// The smallest factor: enough work to notice that a backend recovers.
-    package static let least: Float = 0.05
+    package static let minimum: Float = 0.05
     /// Successes that are added to every backend's record, so that a few failures have little effect.
     private static let prior: Float = 20
     /// The weight of earlier outcomes after each tick.
-    private static let memory: Float = 0.9
+    private static let decay: Float = 0.9
     /// Factors are rounded to steps, so that not every failure leads to a new table.
     private static let step: Float = 0.05
 
@@ -24,14 +24,14 @@ package struct SuccessFactor: Sendable, Equatable {
     @discardableResult
     package mutating func tick(successes: Int, failures: Int) -> Bool {
         let before = factor
-        self.successes = self.successes * Self.memory + Float(max(0, successes))
-        self.failures = self.failures * Self.memory + Float(max(0, failures))
+        self.successes = self.successes * Self.decay + Float(max(0, successes))
+        self.failures = self.failures * Self.decay + Float(max(0, failures))
         return factor != before
     }
 
     /// The multiplier, from 0.05 to 1 in steps of 0.05.
     package var factor: Float {
         let rate = (successes + Self.prior) / (successes + failures + Self.prior)
-        return max(Self.least, (rate * rate / Self.step).rounded() * Self.step)
+        return max(Self.minimum, (rate * rate / Self.step).rounded() * Self.step)
     }
 }

@@ -6,7 +6,7 @@ struct TargetBlocks: Sendable {
     private static let windowMax = 32
 
     private struct Block: Sendable {
-        let gates: BackendSlotBlock
+        let slots: BackendSlotBlock
         /// 0 for backends that take new work, infinite for all other lanes.
         var bias = SIMD8<Float>(repeating: .infinity)
         /// Mixed into a pick's random bits, so that its draws differ from block to block.
@@ -19,19 +19,19 @@ struct TargetBlocks: Sendable {
     private let hasLimits: Bool
 
     /// Builds a table's blocks, or none without a board.
-    init(gates: [BackendSlot], board: SharedTargets?) {
-        hasLimits = gates.contains { $0.limit != .max && $0.limit != 0 }
+    init(slots: [BackendSlot], board: SharedTargets?) {
+        hasLimits = slots.contains { $0.limit != .max && $0.limit != 0 }
         let layout = board?.layout ?? TierLayout(isNear: [])
         tiers = (layout.tiers.first ?? 0..<0, layout.tiers.dropFirst().first ?? 0..<0)
         blocks = (0..<layout.vectorCount).map { number in
             let indices = layout.indices[number * 8..<number * 8 + 8]
-            let lanes: [BackendSlot?] = indices.map { $0 >= 0 && gates[$0].limit > 0 ? gates[$0] : nil }
+            let connectionPools: [BackendSlot?] = indices.map { $0 >= 0 && slots[$0].limit > 0 ? slots[$0] : nil }
             let salt = SIMD2(HashMixer.mix(UInt64(2 * number)), HashMixer.mix(UInt64(2 * number + 1)))
             var block = Block(
-                gates: BackendSlotBlock(lanes, configured: Array(indices)),
+                slots: BackendSlotBlock(connectionPools, configured: Array(indices)),
                 salt: unsafeBitCast(salt, to: SIMD8<UInt16>.self)
             )
-            for lane in lanes.indices where lanes[lane] != nil { block.bias[lane] = 0 }
+            for connectionPool in connectionPools.indices where connectionPools[connectionPool] != nil { block.bias[connectionPool] = 0 }
             return block
         }
     }
@@ -53,9 +53,9 @@ struct TargetBlocks: Sendable {
         }
         if best.score == .infinity { scan(numbers, board: board, tried: tried, best: &best) }
         guard best.score < .infinity else { return nil }
-        var lane = 0
-        while lane < 7, best.scores[lane] != best.score { lane += 1 }
-        return Int(blocks[best.number].gates.indices[lane])
+        var connectionPool = 0
+        while connectionPool < 7, best.scores[connectionPool] != best.score { connectionPool += 1 }
+        return Int(blocks[best.number].slots.indices[connectionPool])
     }
 
     /// The least score so far and the block it was found in.
@@ -76,7 +76,7 @@ struct TargetBlocks: Sendable {
             for number in numbers {
                 let entry = board.block(number)
                 let reciprocals = entry.reciprocals
-                let inFlight = blocks[number].gates.inFlight
+                let inFlight = blocks[number].slots.inFlight
                 let loads = Self.float(inFlight) + blocks[number].bias
                 let ties = entry.ties
                 // 0 * infinity is not a number (NaN), for which the comparison is false too.
@@ -84,7 +84,7 @@ struct TargetBlocks: Sendable {
                 let draws = Self.uniform(found.bits, salt: blocks[number].salt) * jitter
                 var scores = (loads + TieBreaker.tie(from: ties, adding: draws)) * reciprocals
                 if hasLimits { scores.replace(with: .infinity, where: inFlight .>= entry.limits) }
-                if !tried.isEmpty { scores.replace(with: .infinity, where: tried.mask(blocks[number].gates.indices)) }
+                if !tried.isEmpty { scores.replace(with: .infinity, where: tried.mask(blocks[number].slots.indices)) }
                 guard any(scores .< found.score) else { continue }
                 (found.score, found.scores, found.number) = (Self.least(scores), scores, number)
             }

@@ -125,8 +125,8 @@ struct SharedTargetsBlock: @unchecked Sendable {
     }
 
     /// The peers' estimated in-flight count at the backend in a SIMD lane.
-    func remaining(_ lane: Int) -> Float {
-        unsafeBitCast(load(12), to: SIMD8<Float>.self)[lane]
+    func remaining(_ connectionPool: Int) -> Float {
+        unsafeBitCast(load(12), to: SIMD8<Float>.self)[connectionPool]
     }
 
     func writeReciprocals(_ values: SIMD8<Float>) { store(values, 0) }

@@ -6,7 +6,7 @@
 /// division. It is monotonic, so among equal targets the order of `u` decides.
 enum TieBreaker {
     /// Maps a uniform value from 0 to 1 to a tie value.
-    static func tie(_ even: Float) -> Float { even / (3 - 2 * even) }
+    static func tie(_ uniform: Float) -> Float { uniform / (3 - 2 * uniform) }
 
     /// Computes the tie value for `u + added` from the one for `u`.
     @inline(__always)

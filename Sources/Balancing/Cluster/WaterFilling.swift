@@ -32,12 +32,12 @@ package struct WaterFilling: Sendable {
     /// The constants that the algorithm was tuned with.
     package struct Constants: Sendable, Equatable {
         /// The multiplier for the work that peers are estimated to have sent since their last report.
-        package var unseenFactor: Float = 1.5
+        package var unreportedFactor: Float = 1.5
         /// Added to a report's age for that estimate; half a gossip interval by default.
         ///
         /// Without it, nodes that all report at the same moment send the little work that each has to the same few backends: with
         /// 50 such nodes the unevenness (max/mean in flight) was 1.57, with it 1.25; in other cases it does no harm.
-        package var unseenLead = Duration.milliseconds(50)
+        package var unreportedLead = Duration.milliseconds(50)
         /// The work that is distributed in addition to what is in flight.
         package var spare: Float = 1
         /// The interval between hold time updates.
@@ -81,11 +81,11 @@ package struct WaterFilling: Sendable {
     private let node: String
     /// Effective weights, 0 for backends that take nothing.
     private var weights: [SIMD8<Float>]
-    private var holds: HoldTimeEstimator
+    private var holdTimes: HoldTimeEstimator
     private var holdsUpdatedAt: Duration?
     private var others: PeerLoads
     /// The peers' estimated in-flight counts (R), as of `advancedAt`.
-    private var left: [SIMD8<Float>]
+    private var remoteInFlight: [SIMD8<Float>]
     private var advancedAt: Duration = .zero
     /// R + a and the targets, kept so that a refresh allocates nothing.
     private var filled: [SIMD8<Float>]
@@ -93,7 +93,7 @@ package struct WaterFilling: Sendable {
     private var rate: Double = 0
     private var publishedAt: Duration?
     private var order: MemberRanks
-    private var turn: UInt64 = 0
+    private var rotation: UInt64 = 0
 
     /// Live members that share new work, this node included.
     package private(set) var nodeCount = 1
@@ -115,11 +115,11 @@ package struct WaterFilling: Sendable {
         self.node = node
         names = backends
         weights = layout.vectors(backends.map { _ in 1 })
-        holds = HoldTimeEstimator(vectorCount: layout.vectorCount)
+        holdTimes = HoldTimeEstimator(vectorCount: layout.vectorCount)
         others = PeerLoads(vectorCount: layout.vectorCount)
-        left = Array(repeating: .zero, count: layout.vectorCount)
-        filled = left
-        shares = left
+        remoteInFlight = Array(repeating: .zero, count: layout.vectorCount)
+        filled = remoteInFlight
+        shares = remoteInFlight
         ranks = Array(repeating: 0, count: backends.count)
         order = MemberRanks(of: node, among: [], backends: [])
     }
@@ -137,39 +137,39 @@ package struct WaterFilling: Sendable {
 
     /// Sets the live members, with or without this node, and drops all other members' reports.
     package mutating func setMembers(_ members: [Member]) {
-        let living = members.filter { $0.name != node }
-        others.keep(living)
-        let sharing = living.filter(\.takesWork).map(\.name)
+        let live = members.filter { $0.name != node }
+        others.retain(live)
+        let sharing = live.filter(\.takesWork).map(\.name)
         nodeCount = sharing.count + 1
         order = MemberRanks(of: node, among: sharing, backends: names)
-        ranks = order.ranks(turn: turn)
+        ranks = order.ranks(rotation: rotation)
         recount()
     }
 
     /// The most comparisons that a rotation may cost.
     ///
     /// In larger setups, randomness alone evens out the load.
-    private static let turnCostMax = 4_096
+    private static let rotationCostMax = 4_096
 
     /// Recomputes the ranks if a new rotation has begun, and returns whether it did.
     mutating func rotateRanks(wallClockMilliseconds: UInt64) -> Bool {
-        let number = wallClockMilliseconds / MemberRanks.turnMilliseconds(meanHoldSeconds: holds.mean)
-        guard number != turn, nodeCount > 1, order.cost <= Self.turnCostMax else { return false }
-        turn = number
-        ranks = order.ranks(turn: turn)
+        let number = wallClockMilliseconds / MemberRanks.rotationMilliseconds(meanHoldSeconds: holdTimes.mean)
+        guard number != rotation, nodeCount > 1, order.cost <= Self.rotationCostMax else { return false }
+        rotation = number
+        ranks = order.ranks(rotation: rotation)
         return true
     }
 
     /// Inherits the state for a previous backend list.
     ///
     /// Must be followed by ``setMembers(_:)``. `indices` gives each backend's previous index, or nil if it is new.
-    package mutating func takeOver(from old: WaterFilling, indices: [Int?]) {
+    package mutating func inheritState(from old: WaterFilling, indices: [Int?]) {
         let layout = self.layout
         func carry(_ values: [SIMD8<Float>]) -> [SIMD8<Float>] {
             layout.vectors(values, of: old.layout, indices: indices)
         }
-        holds.takeOver(from: old.holds, carry)
-        others.takeOver(from: old.others, carry)
+        holdTimes.inheritState(from: old.holdTimes, carry)
+        others.inheritState(from: old.others, carry)
         (holdsUpdatedAt, advancedAt) = (old.holdsUpdatedAt, old.advancedAt)
         (rate, publishedAt) = (old.rate, old.publishedAt)
     }
@@ -183,13 +183,13 @@ package struct WaterFilling: Sendable {
     /// Applies a member's report, ignoring it unless the member is live.
     package mutating func receive(_ report: Report, from member: String, now: Duration) {
         advance(to: now)
-        others.receive(report, from: member, now: now, layout: layout, rates: holds.rates, left: &left)
+        others.receive(report, from: member, now: now, layout: layout, rates: holdTimes.rates, remoteInFlight: &remoteInFlight)
     }
 
     /// Records `count` completed local exchanges, with a total duration of `seconds`, at a backend's configured index.
     package mutating func recordHold(backend: Int, seconds: Double, count: Int = 1) {
         guard count > 0 else { return }
-        holds.record(layout.positions[backend], seconds: Float(max(0, seconds)), count: count)
+        holdTimes.record(layout.positions[backend], seconds: Float(max(0, seconds)), count: count)
     }
 
     /// Builds a report on every backend from the local in-flight counts and the picks since the last report.
@@ -212,24 +212,24 @@ package struct WaterFilling: Sendable {
         if let last = holdsUpdatedAt, now - last < constants.holdInterval {
         } else {
             holdsUpdatedAt = now
-            holds.update()
+            holdTimes.update()
             recount()
         }
-        isCoordinated = nodeCount > 1 && others.isKnown(since: now - constants.staleAfter)
+        isCoordinated = nodeCount > 1 && others.hasReport(since: now - constants.staleAfter)
         guard isCoordinated else { return }
-        let unseen = others.unseen(hold: holds.mean, now: now + constants.unseenLead)
+        let unseen = others.unreported(hold: holdTimes.mean, now: now + constants.unreportedLead)
         for (tier, vectors) in layout.tiers.enumerated() {
-            var mass = constants.spare + constants.unseenFactor * (tier == 0 ? unseen.near : unseen.far)
+            var mass = constants.spare + constants.unreportedFactor * (tier == 0 ? unseen.near : unseen.far)
             var (held, count) = (Float(0), Float(0))
             for position in vectors.lowerBound * 8..<vectors.upperBound * 8 {
                 let index = layout.indices[position]
                 guard index >= 0, weights[position / 8][position % 8] > 0 else { continue }
                 mass += Float(own[index])
-                held += left[position / 8][position % 8]
+                held += remoteInFlight[position / 8][position % 8]
                 count += 1
             }
             let next = Self.nextRequest(at: (held + mass) / max(1, count))
-            for number in vectors { filled[number] = left[number] + next }
+            for number in vectors { filled[number] = remoteInFlight[number] + next }
             let level = WaterLevel.level(mass: mass, held: filled, weights: weights, vectors: vectors)
             for number in vectors {
                 let part = (weights[number] * level - filled[number]) / mass
@@ -249,7 +249,7 @@ package struct WaterFilling: Sendable {
     package var targets: [Float] { layout.positions.map { shares[$0 / 8][$0 % 8] } }
 
     /// The peers' estimated in-flight counts, by configured index.
-    package var remaining: [Float] { layout.positions.map { left[$0 / 8][$0 % 8] } }
+    package var remaining: [Float] { layout.positions.map { remoteInFlight[$0 / 8][$0 % 8] } }
 
     /// The sum of the peers' last reported counts at a backend's configured index.
     package func reported(_ backend: Int) -> Int {
@@ -259,19 +259,19 @@ package struct WaterFilling: Sendable {
 
     var targetVectors: [SIMD8<Float>] { shares }
     /// The peers' estimated in-flight counts, by position.
-    var leftVectors: [SIMD8<Float>] { left }
+    var remoteInFlightVectors: [SIMD8<Float>] { remoteInFlight }
 
     /// Decays the peers' estimated in-flight counts by the elapsed time.
     private mutating func advance(to now: Duration) {
         let seconds = Float((now - advancedAt) / .seconds(1))
         advancedAt = max(now, advancedAt)
         guard seconds > 0 else { return }
-        for number in left.indices { left[number] *= exponential(holds.rates[number] * -seconds) }
+        for number in remoteInFlight.indices { remoteInFlight[number] *= exponential(holdTimes.rates[number] * -seconds) }
     }
 
     /// Recomputes the peers' estimate from their reports, so that rounding errors do not accumulate.
     private mutating func recount() {
-        for number in left.indices { left[number] = .zero }
-        others.add(to: &left, rates: holds.rates, now: advancedAt)
+        for number in remoteInFlight.indices { remoteInFlight[number] = .zero }
+        others.add(to: &remoteInFlight, rates: holdTimes.rates, now: advancedAt)
     }
 }

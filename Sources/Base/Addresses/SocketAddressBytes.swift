@@ -66,7 +66,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
     package var numericHost: (host: String, port: Int)? {
         guard let port = self.ip?.port else { return nil }
         var host = [CChar](repeating: 0, count: Int(NI_MAXHOST))
-        let status = self.use { getnameinfo($0, $1, &host, socklen_t(host.count), nil, 0, NI_NUMERICHOST) }
+        let status = self.withSockAddr { getnameinfo($0, $1, &host, socklen_t(host.count), nil, 0, NI_NUMERICHOST) }
         guard status == 0 else { return nil }
         return (
             String(decoding: host.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self), Int(port)
@@ -74,14 +74,14 @@ package struct SocketAddressBytes: Sendable, Equatable {
     }
 
     /// Passes the address to a system call.
-    package func use<Result>(_ call: (UnsafePointer<sockaddr>, socklen_t) -> Result) -> Result {
+    package func withSockAddr<Result>(_ call: (UnsafePointer<sockaddr>, socklen_t) -> Result) -> Result {
         withUnsafePointer(to: self.storage) { pointer in
             pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { call($0, self.length) }
         }
     }
 
     /// Calls connect(2), with its result and `errno`.
-    package func connect(_ descriptor: CInt) -> CInt { self.use { Glibc.connect(descriptor, $0, $1) } }
+    package func connect(_ descriptor: CInt) -> CInt { self.withSockAddr { Glibc.connect(descriptor, $0, $1) } }
 }
 
 /// Resolves host names with the blocking getaddrinfo(3).

@@ -19,45 +19,45 @@ package enum FileOperations {
     ///   - isPrivate: Whether only the process's user may read the file.
     /// - Throws: The failed system call; the old file is then unchanged.
     package static func replace(_ path: String, with bytes: [UInt8], isPrivate: Bool = false) throws(Failure) {
-        let draft = path + ".new"
+        let temporaryPath = path + ".new"
         // A temporary file that was left behind may be readable by others.
-        if isPrivate { unlink(draft) }
-        let descriptor = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, isPrivate ? 0o600 : 0o640)
+        if isPrivate { unlink(temporaryPath) }
+        let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, isPrivate ? 0o600 : 0o640)
         guard descriptor >= 0 else { throw Failure(call: "open", errno: errno) }
         do throws(Failure) {
             try write(bytes, to: descriptor)
             guard fsync(descriptor) == 0 else { throw Failure(call: "fsync", errno: errno) }
         } catch {
             close(descriptor)
-            unlink(draft)
+            unlink(temporaryPath)
             throw error
         }
         close(descriptor)
-        guard rename(draft, path) == 0 else {
+        guard rename(temporaryPath, path) == 0 else {
             let failure = Failure(call: "rename", errno: errno)
-            unlink(draft)
+            unlink(temporaryPath)
             throw failure
         }
-        syncFolder(of: path)
+        syncDirectory(of: path)
     }
 
     /// Creates a file that only the process's user can read, completely or not at all; an existing file is left as it is.
-    package static func make(_ path: String, with bytes: [UInt8]) throws(Failure) {
-        let draft = "\(path).\(getpid())"
-        let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+    package static func createIfMissing(_ path: String, with bytes: [UInt8]) throws(Failure) {
+        let temporaryPath = "\(path).\(getpid())"
+        let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(call: "open", errno: errno) }
-        defer { unlink(draft) }
+        defer { unlink(temporaryPath) }
         let count = bytes.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
         let isWritten = count == bytes.count && fsync(descriptor) == 0
         let reason = errno
         close(descriptor)
         guard isWritten else { throw Failure(call: "write", errno: reason) }
-        guard link(draft, path) == 0 || errno == EEXIST else { throw Failure(call: "link", errno: errno) }
+        guard link(temporaryPath, path) == 0 || errno == EEXIST else { throw Failure(call: "link", errno: errno) }
     }
 
     /// The names of a directory's entries; empty if it cannot be read.
-    package static func names(in folder: String) -> [String] {
-        guard let directory = opendir(folder) else { return [] }
+    package static func names(in directoryPath: String) -> [String] {
+        guard let directory = opendir(directoryPath) else { return [] }
         defer { closedir(directory) }
         var names: [String] = []
         while let entry = readdir(directory) {
@@ -71,8 +71,8 @@ package enum FileOperations {
     }
 
     /// Renames a file, replacing an earlier one of the new name.
-    package static func move(_ path: String, to place: String) {
-        rename(path, place)
+    package static func move(_ path: String, to destination: String) {
+        rename(path, destination)
     }
 
     private static func write(_ bytes: [UInt8], to descriptor: CInt) throws(Failure) {
@@ -86,9 +86,9 @@ package enum FileOperations {
     }
 
     /// Syncs a file's directory, so that a rename survives a crash.
-    private static func syncFolder(of path: String) {
-        let folder = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
-        let descriptor = open(folder.isEmpty ? "/" : folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+    private static func syncDirectory(of path: String) {
+        let directoryPath = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
+        let descriptor = open(directoryPath.isEmpty ? "/" : directoryPath, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { return }
         fsync(descriptor)
         close(descriptor)

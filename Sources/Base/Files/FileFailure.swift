@@ -6,9 +6,9 @@ package enum FileReadError: Error, Equatable, Sendable {
     case system(CInt)
     case directory
     /// The path is a pipe, device or socket, but a regular file is required.
-    case noOrdinaryFile
+    case notRegularFile
     /// It is a pipe that no process writes to.
-    case silentPipe
+    case pipeWithoutWriter
 
     package var isMissing: Bool { self == .system(ENOENT) }
 
@@ -19,8 +19,8 @@ package enum FileReadError: Error, Equatable, Sendable {
         case .system(ENXIO): "it is a socket"
         case .system(let code): String(cString: strerror(code))
         case .directory: "it is a directory"
-        case .noOrdinaryFile: "it is not a regular file"
-        case .silentPipe: "it is a pipe, and nobody writes to it"
+        case .notRegularFile: "it is not a regular file"
+        case .pipeWithoutWriter: "it is a pipe, and nobody writes to it"
         }
     }
 }

@@ -7,7 +7,7 @@ package struct FileStamp: Equatable, Sendable {
     private let size: off_t
     /// The seconds and nanoseconds of mtime and ctime.
     private let times: [Int]
-    package let isReadableByAll: Bool
+    package let isWorldReadable: Bool
 
     /// Reads the metadata at a path, following symlinks; nil if the file does not exist.
     package init?(path: String) {
@@ -21,11 +21,11 @@ package struct FileStamp: Equatable, Sendable {
         self.inode = status.st_ino
         self.size = status.st_size
         self.times = [status.st_mtim, status.st_ctim].flatMap { [$0.tv_sec, $0.tv_nsec] }
-        self.isReadableByAll = status.st_mode & S_IROTH != 0
+        self.isWorldReadable = status.st_mode & S_IROTH != 0
     }
 
     /// Whether it was written within the last second, so that the writer may not have finished.
-    package var isFresh: Bool {
+    package var isRecentlyModified: Bool {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         return (now.tv_sec - 1...now.tv_sec + 1).contains(self.times[0])

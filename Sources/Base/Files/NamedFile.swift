@@ -9,9 +9,9 @@ package struct FileContents: Sendable {
     package let status: stat
 
     /// Milliseconds to wait for a process that opens a pipe for writing.
-    package static let writerPatience: CInt = 2_000
+    package static let writerTimeout: CInt = 2_000
     /// Milliseconds that a writer may leave an open pipe without data: it may ask for a password first.
-    private static let silencePatience: CInt = 60_000
+    private static let idleTimeout: CInt = 60_000
 
     /// Reads a file, blocking.
     ///
@@ -23,9 +23,9 @@ package struct FileContents: Sendable {
     /// - Throws: ``FileFailure``.
     package init(
         path: String,
-        sizeMax: Int,
+        maxSize: Int,
         isRegular: Bool = false,
-        writerPatience: CInt = Self.writerPatience
+        writerTimeout: CInt = Self.writerTimeout
     ) throws(FileReadError) {
         // Without O_NONBLOCK, opening a pipe would block until a process opens it for writing.
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
@@ -35,36 +35,36 @@ package struct FileContents: Sendable {
         guard fstat(descriptor, &status) == 0 else { throw .system(errno) }
         let kind = status.st_mode & S_IFMT
         guard kind != S_IFDIR else { throw .directory }
-        guard kind == S_IFREG || !isRegular else { throw .noOrdinaryFile }
+        guard kind == S_IFREG || !isRegular else { throw .notRegularFile }
         self.status = status
         self.bytes = try Self.read(
             descriptor,
-            sizeMax: sizeMax,
-            writerPatience: kind == S_IFIFO ? writerPatience : nil
+            maxSize: maxSize,
+            writerTimeout: kind == S_IFIFO ? writerTimeout : nil
         )
     }
 
     /// Reads to EOF; `writerTimeout` is set only for pipes.
     private static func read(
         _ descriptor: CInt,
-        sizeMax: Int,
-        writerPatience: CInt?
+        maxSize: Int,
+        writerTimeout: CInt?
     ) throws(FileReadError) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 65_536)
         // Set while EOF may mean that no writer has opened the pipe yet.
-        var missingWriter = writerPatience
-        while bytes.count <= sizeMax {
+        var missingWriter = writerTimeout
+        while bytes.count <= maxSize {
             let count = Glibc.read(descriptor, &chunk, chunk.count)
             if count < 0, errno == EINTR { continue }
             if count < 0, errno == EAGAIN {
-                guard self.wait(for: descriptor, milliseconds: self.silencePatience) else { throw .silentPipe }
+                guard self.wait(for: descriptor, milliseconds: self.idleTimeout) else { throw .pipeWithoutWriter }
                 continue
             }
             guard count >= 0 else { throw .system(errno) }
-            if count == 0, let patience = missingWriter {
+            if count == 0, let timeout = missingWriter {
                 missingWriter = nil
-                guard self.wait(for: descriptor, milliseconds: patience) else { throw .silentPipe }
+                guard self.wait(for: descriptor, milliseconds: timeout) else { throw .pipeWithoutWriter }
                 continue
             }
             if count == 0 { break }

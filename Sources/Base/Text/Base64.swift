@@ -47,7 +47,7 @@ package enum Base64 {
     }
 
     /// Decodes either alphabet, with or without padding, for pasted keys.
-    package static func decodeEither(_ text: [UInt8]) -> [UInt8]? {
+    package static func decodeLenient(_ text: [UInt8]) -> [UInt8]? {
         let digits = text.prefix { $0 != self.padding }.map { (digit: UInt8) -> UInt8 in
             switch digit {
             case UInt8(ascii: "+"): UInt8(ascii: "-")

@@ -4,10 +4,10 @@
 /// bidirectional overrides become `\n`, `\u{1b}` or `\u{202e}`.
 package enum TextSanitizer {
     /// The suffix of truncated text.
-    package static let mark = "…"
+    package static let ellipsis = "…"
 
     /// Returns the text with all unsafe characters escaped.
-    package static func of(_ text: String) -> String {
+    package static func sanitize(_ text: String) -> String {
         // The slower check is only needed for control characters and non-ASCII text, which most lines do not contain.
         guard text.utf8.contains(where: { $0 < 0x20 || $0 >= 0x7F }) else { return text }
         var plain = ""
@@ -16,10 +16,10 @@ package enum TextSanitizer {
     }
 
     /// Escapes text and truncates it to `maxBytes`, adding ``ellipsis`` after a whole character or escape.
-    package static func of(_ text: String, bytesMax: Int) -> String {
-        let whole = self.of(text)
-        guard whole.utf8.count > bytesMax else { return whole }
-        let room = bytesMax - self.mark.utf8.count
+    package static func sanitize(_ text: String, maxBytes: Int) -> String {
+        let whole = self.sanitize(text)
+        guard whole.utf8.count > maxBytes else { return whole }
+        let room = maxBytes - self.ellipsis.utf8.count
         guard room >= 0 else { return "" }
         var plain = ""
         for scalar in text.unicodeScalars {
@@ -29,17 +29,17 @@ package enum TextSanitizer {
             plain = String(decoding: plain.utf8.prefix(length), as: UTF8.self)
             break
         }
-        return plain + self.mark
+        return plain + self.ellipsis
     }
 
     /// Truncates text to `maxBytes`, adding ``ellipsis`` after a whole character.
-    package static func shortened(_ text: String, to bytesMax: Int) -> String {
-        guard text.utf8.count > bytesMax else { return text }
-        let room = bytesMax - self.mark.utf8.count
+    package static func truncated(_ text: String, to maxBytes: Int) -> String {
+        guard text.utf8.count > maxBytes else { return text }
+        let room = maxBytes - self.ellipsis.utf8.count
         guard room >= 0 else { return "" }
         var end = text.utf8.index(text.startIndex, offsetBy: room)
         while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
-        return String(text[..<end]) + self.mark
+        return String(text[..<end]) + self.ellipsis
     }
 
     private static func append(_ scalar: Unicode.Scalar, to plain: inout String) {
@@ -47,13 +47,13 @@ package enum TextSanitizer {
         case "\n": plain += "\\n"
         case "\r": plain += "\\r"
         case "\t": plain += "\\t"
-        case _ where self.isHarmless(scalar): plain.unicodeScalars.append(scalar)
+        case _ where self.isSafeToDisplay(scalar): plain.unicodeScalars.append(scalar)
         default: plain += "\\u{\(String(scalar.value, radix: 16))}"
         }
     }
 
     /// Whether a character is not a line break, terminal control or bidirectional override.
-    package static func isHarmless(_ scalar: Unicode.Scalar) -> Bool {
+    package static func isSafeToDisplay(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.properties.generalCategory {
         case .control, .lineSeparator, .paragraphSeparator: false
         // Some scripts and emoji need the joiners (U+200C, U+200D); the other format characters change the direction of text or

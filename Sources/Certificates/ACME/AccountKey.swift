@@ -13,7 +13,7 @@ struct ACMEAccountKey: Sendable, Equatable {
         /// Parses the base64 key provided by the CA; returns nil if it is invalid.
         init?(keyID: String, text: [UInt8]) {
             let characters = text.filter { $0 > UInt8(ascii: " ") }
-            guard let bytes = Base64.decodeEither(characters), !bytes.isEmpty else { return nil }
+            guard let bytes = Base64.decodeLenient(characters), !bytes.isEmpty else { return nil }
             self.keyID = keyID
             self.key = SymmetricKey(data: bytes)
         }
@@ -82,7 +82,7 @@ enum ACMERequestSigner {
     static func binding(_ binding: ACMEAccountKey.ExternalBinding, of key: SigningKey, to url: String) -> ExternalAccountBindingJWS {
         let code = HMACSHA256(key: binding.key)
         let header = Header(alg: "HS256", kid: binding.keyID, url: url)
-        let parts = parts(CanonicalJSON.encode(JSONWebKey(key)), header) { code.code(of: $0) }
+        let parts = parts(CanonicalJSON.encode(JSONWebKey(key)), header) { code.authenticationCode(of: $0) }
         return ExternalAccountBindingJWS(payload: parts.payload, protected: parts.protected, signature: parts.signature)
     }
 

@@ -108,7 +108,7 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
         }
     }
 
-    private static let textMax = 300
+    private static let messageLengthMax = 300
 
     var type: String?
     var detail: String?
@@ -132,27 +132,27 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
     /// The problem in one line, for operators.
     var text: String {
         let parts = [String(kind), detail ?? ""] + (subproblems ?? []).map(\.text) + [instance ?? ""]
-        let line = Self.line(parts.filter { !$0.isEmpty }.joined(separator: ": "))
+        let line = Self.singleLine(parts.filter { !$0.isEmpty }.joined(separator: ": "))
         return line.isEmpty ? "no reason given" : line
     }
 
     /// Returns a one-line excerpt of an unexpected body, without HTML tags.
-    static func words(of body: [UInt8]) -> String {
+    static func excerpt(of body: [UInt8]) -> String {
         var isTag = false
         let text = String(decoding: body.prefix(2_000), as: UTF8.self).map { character -> Character in
             if character == "<" { isTag = true }
             defer { if character == ">" { isTag = false } }
             return isTag ? " " : character
         }
-        return String(line(String(text)).prefix(100))
+        return String(singleLine(String(text)).prefix(100))
     }
 
     /// Removes line breaks and other control characters, and truncates the result.
-    private static func line(_ text: String) -> String {
+    private static func singleLine(_ text: String) -> String {
         let words = text.split { character in
             character.isWhitespace || character.unicodeScalars.contains { $0.properties.generalCategory == .control }
         }
-        return String(words.joined(separator: " ").prefix(textMax))
+        return String(words.joined(separator: " ").prefix(messageLengthMax))
     }
 }
 
@@ -177,8 +177,8 @@ struct RenewalWindow: Sendable, Equatable {
     /// Parses a renewal information response; returns nil if it is invalid.
     init?(_ body: [UInt8]) {
         guard let message = CanonicalJSON.decode(Message.self, from: body),
-            let start = Timestamp.internet(message.suggestedWindow.start),
-            let end = Timestamp.internet(message.suggestedWindow.end), start <= end
+            let start = Timestamp.rfc3339(message.suggestedWindow.start),
+            let end = Timestamp.rfc3339(message.suggestedWindow.end), start <= end
         else { return nil }
         window = start...end
     }

@@ -2,71 +2,71 @@ import Cryptography
 
 extension ACMEOrderMachine {
     /// Handles a request that got no response.
-    mutating func unanswered(_ reason: String) -> Step {
-        again(after: nil, reason: reason)
+    mutating func requestFailed(_ reason: String) -> Step {
+        retry(after: nil, reason: reason)
     }
 
     /// Handles the response to the pending request.
-    mutating func received(_ answer: Response) -> Step {
-        if let fresh = answer.nonce, !fresh.isEmpty { nonce = fresh }
-        guard (200..<300).contains(answer.status) else { return refused(answer) }
-        switch question {
+    mutating func received(_ response: Response) -> Step {
+        if let fresh = response.nonce, !fresh.isEmpty { nonce = fresh }
+        guard (200..<300).contains(response.status) else { return handleErrorResponse(response) }
+        switch pendingRequest {
         case .directory:
-            directory = CanonicalJSON.decode(ACMEDirectory.self, from: answer.body)
-            return directory == nil ? senseless(answer) : proceed()
+            directory = CanonicalJSON.decode(ACMEDirectory.self, from: response.body)
+            return directory == nil ? handleInvalidResponse(response) : proceed()
         case .nonce:
-            return nonce == nil ? again(after: answer.retryAfter, reason: "ACME server sent no nonce") : proceed()
+            return nonce == nil ? retry(after: response.retryAfter, reason: "ACME server sent no nonce") : proceed()
         case .signed:
-            let step = use(answer)
-            if step != nil { (tries, refusedNonces) = (0, 0) }
-            return step ?? senseless(answer)
+            let step = handleSignedResponse(response)
+            if step != nil { (tries, rejectedNonces) = (0, 0) }
+            return step ?? handleInvalidResponse(response)
         }
     }
 
     /// Handles the response to a signed request; returns nil if it is invalid.
-    private mutating func use(_ answer: Response) -> Step? {
+    private mutating func handleSignedResponse(_ response: Response) -> Step? {
         switch stage {
         case .account:
-            guard let url = answer.location else { return nil }
-            let state = CanonicalJSON.decode(ACMEAccount.self, from: answer.body)
+            guard let url = response.location else { return nil }
+            let state = CanonicalJSON.decode(ACMEAccount.self, from: response.body)
             if let state, state.isClosed {
                 return failAccount("ACME account is \(state.status ?? "closed")")
             }
             account.url = url
             isAccountNew = true
             // An existing account keeps its contact address (RFC 8555 section 7.3.1).
-            let isTold = answer.status == 201 || state?.contact == email.map { ["mailto:\($0)"] }
-            knownEmail = isTold ? email : nil
+            let isEmailRegistered = response.status == 201 || state?.contact == email.map { ["mailto:\($0)"] }
+            registeredEmail = isEmailRegistered ? email : nil
             stage = stageWithAccount
             return proceed()
         case .contact:
-            knownEmail = email
+            registeredEmail = email
             stage = stageWithAccount
             return proceed()
-        case .order, .look, .prove, .finalize:
-            guard let state = CanonicalJSON.decode(ACMEOrder.self, from: answer.body) else { return nil }
+        case .order, .poll, .provision, .finalize:
+            guard let state = CanonicalJSON.decode(ACMEOrder.self, from: response.body) else { return nil }
             if case .order = stage {
-                guard let url = answer.location else { return nil }
+                guard let url = response.location else { return nil }
                 order = url
             }
-            return follow(state, answer)
+            return advance(state, response)
         case .authorizations(let urls):
-            guard let state = CanonicalJSON.decode(ACMEAuthorization.self, from: answer.body) else { return nil }
-            return follow(state, rest: Array(urls.dropFirst()))
-        case .reasons(let urls, let text):
-            let problem = CanonicalJSON.decode(ACMEAuthorization.self, from: answer.body)?.error
-            return explain(problem, rest: Array(urls.dropFirst()), otherwise: text)
-        case .tell(let urls):
-            stage = urls.count > 1 ? .tell(Array(urls.dropFirst())) : .look
-            return urls.count > 1 ? proceed() : wait(answer)
+            guard let state = CanonicalJSON.decode(ACMEAuthorization.self, from: response.body) else { return nil }
+            return advance(state, rest: Array(urls.dropFirst()))
+        case .failureReasons(let urls, let text):
+            let problem = CanonicalJSON.decode(ACMEAuthorization.self, from: response.body)?.error
+            return findFailureReason(problem, rest: Array(urls.dropFirst()), otherwise: text)
+        case .validate(let urls):
+            stage = urls.count > 1 ? .validate(Array(urls.dropFirst())) : .poll
+            return urls.count > 1 ? proceed() : schedulePoll(response)
         case .fetch:
             // The caller validates the certificate. Retry on a proxy's page here, so that the order is not wasted.
-            let isCertificate = String(decoding: answer.body, as: UTF8.self).contains("-----BEGIN CERTIFICATE-----")
+            let isCertificate = String(decoding: response.body, as: UTF8.self).contains("-----BEGIN CERTIFICATE-----")
             guard isCertificate else { return nil }
-            usualChain = answer.body
-            return choose(answer.body, from: answer.alternates)
+            defaultChain = response.body
+            return choose(response.body, from: response.alternates)
         case .alternates(let urls):
-            return choose(answer.body, from: Array(urls.dropFirst()))
+            return choose(response.body, from: Array(urls.dropFirst()))
         }
     }
 
@@ -74,21 +74,21 @@ extension ACMEOrderMachine {
     ///
     /// Otherwise tries the next alternate, and finally uses the default.
     private mutating func choose(_ chain: [UInt8], from others: [String]) -> Step {
-        if goal?.chain == nil || CertificateMetadata.chainEnd(of: chain) == goal?.chain { return .issued(chain) }
-        guard !others.isEmpty else { return .issued(usualChain) }
+        if goal?.chain == nil || CertificateMetadata.topIssuerName(of: chain) == goal?.chain { return .issued(chain) }
+        guard !others.isEmpty else { return .issued(defaultChain) }
         stage = .alternates(others)
         return proceed()
     }
 
-    private mutating func follow(_ state: ACMEOrder, _ answer: Response) -> Step? {
-        if let error = state.error { remark = error.text }
+    private mutating func advance(_ state: ACMEOrder, _ response: Response) -> Step? {
+        if let error = state.error { lastServerError = error.text }
         switch state.status {
         case .ready:
             guard let url = state.finalize else { return nil }
             if case .finalize = stage {
                 // The order was finalized, but its status does not show it yet.
-                stage = .look
-                return wait(answer)
+                stage = .poll
+                return schedulePoll(response)
             }
             guard finalizations < Self.finalizationsMax else {
                 return giveUp("ACME server did not start issuing after finalization")
@@ -98,38 +98,38 @@ extension ACMEOrderMachine {
             return proceed()
         case .valid:
             guard let url = state.certificate else {
-                remark = "order is valid but has no certificate URL"
-                stage = .look
-                return wait(answer)
+                lastServerError = "order is valid but has no certificate URL"
+                stage = .poll
+                return schedulePoll(response)
             }
             stage = .fetch(url)
             return proceed()
         case .processing:
-            stage = .look
-            return wait(answer)
+            stage = .poll
+            return schedulePoll(response)
         case .pending:
             // The authorizations say what is missing.
             guard let urls = state.authorizations, !urls.isEmpty else { return nil }
             stage = .authorizations(urls)
-            looks += 1
-            return looks == 1 ? proceed() : wait(answer)
+            pollCount += 1
+            return pollCount == 1 ? proceed() : schedulePoll(response)
         case .invalid:
-            if let error = state.error { return refute(error) }
-            let end = state.expires.flatMap { Timestamp.internet($0) == nil ? nil : "; expiry: \($0)" } ?? ""
+            if let error = state.error { return challengeFailed(error) }
+            let end = state.expires.flatMap { Timestamp.rfc3339($0) == nil ? nil : "; expiry: \($0)" } ?? ""
             let text = "order is invalid and the ACME server gave no reason\(end)"
-            return explain(nil, rest: state.authorizations ?? [], otherwise: text)
+            return findFailureReason(nil, rest: state.authorizations ?? [], otherwise: text)
         }
     }
 
     /// Fails with the first error in an invalid order's authorizations, or with `text` if there is none.
-    private mutating func explain(_ problem: ACMEProblem?, rest: [String], otherwise text: String) -> Step {
-        if let problem { return refute(problem) }
+    private mutating func findFailureReason(_ problem: ACMEProblem?, rest: [String], otherwise text: String) -> Step {
+        if let problem { return challengeFailed(problem) }
         guard !rest.isEmpty else { return fail(text) }
-        stage = .reasons(rest, otherwise: text)
+        stage = .failureReasons(rest, otherwise: text)
         return proceed()
     }
 
-    private mutating func follow(_ state: ACMEAuthorization, rest: [String]) -> Step? {
+    private mutating func advance(_ state: ACMEAuthorization, rest: [String]) -> Step? {
         switch state.status {
         case .valid:
             break
@@ -138,27 +138,27 @@ extension ACMEOrderMachine {
                 let way = goal?.challenge.rawValue ?? "challenge"
                 return fail("ACME server offers no \(way) for \(state.identifier.value)")
             }
-            if let error = challenge.error { remark = error.text }
+            if let error = challenge.error { lastServerError = error.text }
             switch challenge.status {
-            case "pending" where !areProofsTold:
+            case "pending" where !isValidationRequested:
                 let text = "\(token).\(account.thumbprint)"
-                let proof = ChallengeResponse(name: state.identifier.value, token: token, authorization: text, challenge: way)
-                proofs.append((proof, challenge.url))
+                let proof = ChallengeResponse(name: state.identifier.value, token: token, keyAuthorization: text, challenge: way)
+                challengeResponses.append((proof, challenge.url))
             // Some servers validate a challenge again only on request.
             case "pending":
                 if let error = challenge.error {
-                    guard goal?.otherChallenge == nil else { return refute(error) }
+                    guard goal?.fallbackChallenge == nil else { return challengeFailed(error) }
                     return .failed(Failure(text: error.text, isTemporary: true))
                 }
-            case "invalid": return refute(challenge.error ?? ACMEProblem())
+            case "invalid": return challengeFailed(challenge.error ?? ACMEProblem())
             default: break
             }
         case .invalid, .deactivated, .expired, .revoked:
-            if let error = state.error { return refute(error) }
+            if let error = state.error { return challengeFailed(error) }
             return fail("the authorization is \(state.status.rawValue)")
         }
         if rest.isEmpty {
-            stage = proofs.isEmpty || areProofsTold ? .look : .prove
+            stage = challengeResponses.isEmpty || isValidationRequested ? .poll : .provision
         } else {
             stage = .authorizations(rest)
         }
@@ -174,7 +174,7 @@ extension ACMEOrderMachine {
         among challenges: [ACMEAuthorization.Challenge]
     ) -> (way: ChallengeType, challenge: ACMEAuthorization.Challenge)? {
         for challenge in challenges {
-            if let begun = proofs.first(where: { $0.url == challenge.url }) {
+            if let begun = challengeResponses.first(where: { $0.url == challenge.url }) {
                 return (begun.proof.challenge, challenge)
             }
         }
@@ -182,13 +182,13 @@ extension ACMEOrderMachine {
         if let first = challenges.first(where: { $0.type == goal.challenge.rawValue }) {
             return (goal.challenge, first)
         }
-        guard let other = goal.otherChallenge, let second = challenges.first(where: { $0.type == other.rawValue })
+        guard let other = goal.fallbackChallenge, let second = challenges.first(where: { $0.type == other.rawValue })
         else {
             return nil
         }
         // The fallback type is now in use, so there is no other left to try.
-        self.goal?.otherChallenge = nil
-        if proofs.isEmpty { self.goal?.challenge = other }
+        self.goal?.fallbackChallenge = nil
+        if challengeResponses.isEmpty { self.goal?.challenge = other }
         return (other, second)
     }
 }
@@ -196,40 +196,40 @@ extension ACMEOrderMachine {
 // MARK: Error responses
 
 extension ACMEOrderMachine {
-    private mutating func refused(_ answer: Response) -> Step {
-        let problem = ACMEProblem.read(answer.body)
-        let reason = problem?.text ?? "status \(answer.status), \(ACMEProblem.words(of: answer.body))"
-        if stage == .contact, question == .signed, !["badNonce", "accountDoesNotExist"].contains(problem?.kind ?? "") {
-            return leaveEmail(reason)
+    private mutating func handleErrorResponse(_ response: Response) -> Step {
+        let problem = ACMEProblem.read(response.body)
+        let reason = problem?.text ?? "status \(response.status), \(ACMEProblem.excerpt(of: response.body))"
+        if stage == .contact, pendingRequest == .signed, !["badNonce", "accountDoesNotExist"].contains(problem?.kind ?? "") {
+            return skipContactUpdate(reason)
         }
-        if case .alternates(let urls) = stage, question == .signed { return choose([], from: Array(urls.dropFirst())) }
-        if let step = correct(problem, answer) { return step }
-        if case .reasons(let urls, let text) = stage, question == .signed {
-            return explain(nil, rest: Array(urls.dropFirst()), otherwise: text)
+        if case .alternates(let urls) = stage, pendingRequest == .signed { return choose([], from: Array(urls.dropFirst())) }
+        if let step = recover(problem, response) { return step }
+        if case .failureReasons(let urls, let text) = stage, pendingRequest == .signed {
+            return findFailureReason(nil, rest: Array(urls.dropFirst()), otherwise: text)
         }
-        let isFinal = question == .signed && (400..<500).contains(answer.status) && ![408, 429].contains(answer.status)
+        let isFinal = pendingRequest == .signed && (400..<500).contains(response.status) && ![408, 429].contains(response.status)
         // For a resumed order that no longer exists, the server may send any error page.
-        guard isFinal, problem != nil || stage == .look && isContinued else {
-            return again(after: answer.retryAfter, reason: reason)
+        guard isFinal, problem != nil || stage == .poll && isResumed else {
+            return retry(after: response.retryAfter, reason: reason)
         }
         return stage == .account && problem?.kind == "unauthorized" ? failAccount(reason) : fail(reason)
     }
 
     /// Recovers from an ACME error if possible, and otherwise returns nil.
-    private mutating func correct(_ problem: ACMEProblem?, _ answer: Response) -> Step? {
-        guard let problem, question == .signed else { return nil }
+    private mutating func recover(_ problem: ACMEProblem?, _ response: Response) -> Step? {
+        guard let problem, pendingRequest == .signed else { return nil }
         switch problem.kind {
         case "badNonce":
-            refusedNonces += 1
-            return refusedNonces <= Self.noncesMax ? proceed() : again(after: answer.retryAfter, reason: problem.text)
-        case "orderNotReady" where looks < Self.noncesMax:
-            stage = .look
-            return wait(answer)
+            rejectedNonces += 1
+            return rejectedNonces <= Self.nonceRetriesMax ? proceed() : retry(after: response.retryAfter, reason: problem.text)
+        case "orderNotReady" where pollCount < Self.nonceRetriesMax:
+            stage = .poll
+            return schedulePoll(response)
         case "rateLimited":
             // Without Retry-After, end this attempt rather than retry too early.
-            guard answer.retryAfter != nil else { return .failed(Failure(text: problem.text, isTemporary: true)) }
-            return again(after: answer.retryAfter, reason: problem.text)
-        case _ where stage == .order && goal?.replaces != nil && answer.status < 500:
+            guard response.retryAfter != nil else { return .failed(Failure(text: problem.text, isTemporary: true)) }
+            return retry(after: response.retryAfter, reason: problem.text)
+        case _ where stage == .order && goal?.replaces != nil && response.status < 500:
             goal?.replaces = nil
             return proceed()
         // The account was deleted or closed, or a different CA now serves this URL.
@@ -251,29 +251,29 @@ extension ACMEOrderMachine {
     }
 
     /// Retries after an invalid response, such as a proxy's error page.
-    private mutating func senseless(_ answer: Response) -> Step {
-        let words = ACMEProblem.words(of: answer.body)
-        let text = "invalid ACME response (status \(answer.status))\(words.isEmpty ? "" : ": \(words)")"
-        return again(after: answer.retryAfter, reason: text)
+    private mutating func handleInvalidResponse(_ response: Response) -> Step {
+        let words = ACMEProblem.excerpt(of: response.body)
+        let text = "invalid ACME response (status \(response.status))\(words.isEmpty ? "" : ": \(words)")"
+        return retry(after: response.retryAfter, reason: text)
     }
 
     /// Retries the request with backoff.
     ///
     /// Gives up if the delay is too long or after too many attempts.
-    private mutating func again(after pause: Duration?, reason: String) -> Step {
+    private mutating func retry(after delay: Duration?, reason: String) -> Step {
         tries += 1
-        let wait = max(pause ?? .zero, .milliseconds(500) * (1 << tries))
+        let wait = max(delay ?? .zero, .milliseconds(500) * (1 << tries))
         // The response was lost, so poll the order to see whether it was finalized.
-        if case .finalize = stage, question == .signed { stage = .look }
+        if case .finalize = stage, pendingRequest == .signed { stage = .poll }
         guard wait <= Self.waitMax else {
-            return .failed(Failure(text: reason, isTemporary: true, retryAfter: pause))
+            return .failed(Failure(text: reason, isTemporary: true, retryAfter: delay))
         }
-        guard tries < Self.triesMax else { return giveUp(reason) }
+        guard tries < Self.attemptsMax else { return giveUp(reason) }
         return .wait(wait)
     }
 
     /// Continues although the server rejected the email address.
-    private mutating func leaveEmail(_ reason: String) -> Step {
+    private mutating func skipContactUpdate(_ reason: String) -> Step {
         emailProblem = reason
         tries = 0
         stage = stageWithAccount
@@ -284,36 +284,36 @@ extension ACMEOrderMachine {
     ///
     /// An order that stalls twice is replaced with a new one.
     private mutating func giveUp(_ reason: String) -> Step {
-        if stage == .contact, question == .signed { return leaveEmail(reason) }
+        if stage == .contact, pendingRequest == .signed { return skipContactUpdate(reason) }
         if case .alternates(let urls) = stage { return choose([], from: Array(urls.dropFirst())) }
-        let isAboutOrder = question == .signed && ![.account, .order].contains(stage)
-        if isAboutOrder, isContinued { return fail(reason) }
+        let isAboutOrder = pendingRequest == .signed && ![.account, .order].contains(stage)
+        if isAboutOrder, isResumed { return fail(reason) }
         return .failed(Failure(text: reason, isTemporary: true))
     }
 
     /// Whether the order was placed by an earlier attempt.
-    private var isContinued: Bool { order != nil && order == goal?.order }
+    private var isResumed: Bool { order != nil && order == goal?.order }
 
     /// Handles a failed challenge.
     ///
     /// If the CA did not find the response, places a new order with the fallback challenge type.
-    private mutating func refute(_ problem: ACMEProblem) -> Step {
-        let isElsewhere = ["connection", "incorrectResponse", "tls", "unauthorized"].contains(problem.kind)
-        guard let goal, let other = goal.otherChallenge, isElsewhere, finalizations == 0 else {
+    private mutating func challengeFailed(_ problem: ACMEProblem) -> Step {
+        let mayTryOtherType = ["connection", "incorrectResponse", "tls", "unauthorized"].contains(problem.kind)
+        guard let goal, let other = goal.fallbackChallenge, mayTryOtherType, finalizations == 0 else {
             return fail(problem.text)
         }
-        refutation = "\(goal.challenge.rawValue): \(problem.text)"
+        firstChallengeError = "\(goal.challenge.rawValue): \(problem.text)"
         self.goal?.challenge = other
-        self.goal?.otherChallenge = nil
+        self.goal?.fallbackChallenge = nil
         forgetOrder()
         return proceed()
     }
 
     /// Fails the order permanently.
     private mutating func fail(_ text: String) -> Step {
-        guard isContinued else {
+        guard isResumed else {
             order = nil
-            let ways = refutation.map { "\($0); \(goal?.challenge.rawValue ?? ""): " } ?? ""
+            let ways = firstChallengeError.map { "\($0); \(goal?.challenge.rawValue ?? ""): " } ?? ""
             return .failed(Failure(text: ways + text))
         }
         // The order of an earlier attempt may have expired, so a new one is placed.
@@ -324,17 +324,17 @@ extension ACMEOrderMachine {
     private mutating func forgetOrder() {
         order = nil
         goal?.order = nil
-        proofs = []
-        areProofsTold = false
-        (tries, looks, finalizations) = (0, 0, 0)
-        remark = nil
+        challengeResponses = []
+        isValidationRequested = false
+        (tries, pollCount, finalizations) = (0, 0, 0)
+        lastServerError = nil
         stage = .order
     }
 
     /// Polls the order again after `Retry-After`, or else with exponential backoff.
-    private mutating func wait(_ answer: Response) -> Step {
-        looks += 1
-        let own = min(Duration.seconds(5), .milliseconds(200) * (1 << min(looks, 5)))
-        return .wait(min(max(answer.retryAfter ?? own, own / 5), .seconds(60)))
+    private mutating func schedulePoll(_ response: Response) -> Step {
+        pollCount += 1
+        let backoff = min(Duration.seconds(5), .milliseconds(200) * (1 << min(pollCount, 5)))
+        return .wait(min(max(response.retryAfter ?? backoff, backoff / 5), .seconds(60)))
     }
 }

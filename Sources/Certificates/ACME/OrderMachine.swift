@@ -49,13 +49,13 @@ struct ACMEOrderMachine: Sendable {
         /// The challenge token.
         var token: String
         /// The key authorization that the CA expects.
-        var authorization: String
+        var keyAuthorization: String
         /// The challenge type.
         var challenge = ChallengeType.http
         /// The text of the TXT record `_acme-challenge.NAME`.
-        var record: String { Base64.text(of: SHA256.hash(Array(authorization.utf8)), as: .url) }
+        var record: String { Base64.text(of: SHA256.hash(Array(keyAuthorization.utf8)), as: .url) }
         /// The key under which members share the response: the type and name for TLS-ALPN-01, otherwise the token.
-        var question: String { challenge == .tls ? "\(challenge.rawValue) \(name)" : token }
+        var lookupKey: String { challenge == .tls ? "\(challenge.rawValue) \(name)" : token }
     }
 
     /// The certificate to order.
@@ -73,7 +73,7 @@ struct ACMEOrderMachine: Sendable {
         /// The preferred challenge type.
         var challenge: ChallengeType
         /// The challenge type to try if the CA cannot find the first response.
-        var otherChallenge: ChallengeType?
+        var fallbackChallenge: ChallengeType?
         /// The ACME certificate profile, or nil for the CA's default.
         var profile: String?
         /// The common name of the preferred chain's root CA, or nil for any.
@@ -86,7 +86,7 @@ struct ACMEOrderMachine: Sendable {
         /// Wait, then call ``OrderMachine/resume()``.
         case wait(Duration)
         /// Publish these challenge responses, then call ``OrderMachine/resume()``.
-        case prove([ChallengeResponse])
+        case provision([ChallengeResponse])
         /// Finished: the account exists and no certificate was requested.
         case registered
         /// Finished with this PEM certificate chain.
@@ -115,15 +115,15 @@ struct ACMEOrderMachine: Sendable {
         case contact
         case order
         /// Poll the order, which may be from an earlier attempt.
-        case look
+        case poll
         /// Fetch the authorizations at these URLs.
         case authorizations([String])
         /// Search these authorizations for the reason why the order failed, with a default message.
-        case reasons([String], otherwise: String)
+        case failureReasons([String], otherwise: String)
         /// Wait for the caller to publish the challenge responses.
-        case prove
+        case provision
         /// Ask the server to validate the challenges at these URLs.
-        case tell([String])
+        case validate([String])
         /// Send the CSR to this URL.
         case finalize(String)
         /// Download the certificate from this URL.
@@ -135,9 +135,9 @@ struct ACMEOrderMachine: Sendable {
     enum RequestKind: Sendable { case directory, nonce, signed }
 
     /// The number of consecutive failed requests that ends an attempt.
-    static let triesMax = 4
+    static let attemptsMax = 4
     /// The maximum number of retries after `badNonce`.
-    static let noncesMax = 20
+    static let nonceRetriesMax = 20
     /// The longest retry delay.
     ///
     /// If the server asks for more, the attempt ends.
@@ -152,7 +152,7 @@ struct ACMEOrderMachine: Sendable {
     let directoryURL: String
     let email: String?
     /// The email address registered with the ACME server.
-    var knownEmail: String?
+    var registeredEmail: String?
     /// Why the server rejected the email address.
     ///
     /// The order continues regardless.
@@ -160,28 +160,28 @@ struct ACMEOrderMachine: Sendable {
     let binding: ACMEAccountKey.ExternalBinding?
     var goal: OrderRequest?
     var stage: Stage
-    var question = RequestKind.directory
+    var pendingRequest = RequestKind.directory
     var directory: ACMEDirectory?
     var nonce: String?
     /// The number of consecutive failed requests.
     var tries = 0
-    var refusedNonces = 0
+    var rejectedNonces = 0
     /// The number of times the unfinished order was polled.
-    var looks = 0
+    var pollCount = 0
     var finalizations = 0
     /// The default chain, kept while searching for the preferred one.
-    var usualChain: [UInt8] = []
+    var defaultChain: [UInt8] = []
     /// Why the first challenge type failed.
-    var refutation: String?
+    var firstChallengeError: String?
     /// The server's latest non-fatal error for a challenge or the order.
-    var remark: String?
+    var lastServerError: String?
     /// The original account's URL, once the server no longer recognizes it.
     var closedAccount: String?
     /// Whether this machine created the account.
     var isAccountNew = false
-    var proofs: [(proof: ChallengeResponse, url: String)] = []
+    var challengeResponses: [(proof: ChallengeResponse, url: String)] = []
     /// Whether the server was asked to validate the challenges.
-    var areProofsTold = false
+    var isValidationRequested = false
 
     /// Creates a state machine.
     ///
@@ -198,14 +198,14 @@ struct ACMEOrderMachine: Sendable {
         directory: String,
         account: ACMEAccountKey,
         email: String? = nil,
-        knownEmail: String? = nil,
+        registeredEmail: String? = nil,
         binding: ACMEAccountKey.ExternalBinding? = nil,
         goal: OrderRequest?
     ) {
         self.directoryURL = directory
         self.account = account
         self.email = email
-        self.knownEmail = knownEmail
+        self.registeredEmail = registeredEmail
         self.binding = binding
         self.goal = goal
         self.order = goal?.order
@@ -215,14 +215,14 @@ struct ACMEOrderMachine: Sendable {
 
     /// The first stage once there is an account.
     var stageWithAccount: Stage {
-        email != knownEmail && emailProblem == nil ? .contact : order == nil ? .order : .look
+        email != registeredEmail && emailProblem == nil ? .contact : order == nil ? .order : .poll
     }
 
     /// Starts, or continues after a wait or after the challenge responses are published.
     mutating func resume() -> Step {
-        if case .prove = stage {
-            areProofsTold = true
-            stage = .tell(proofs.map(\.url))
+        if case .provision = stage {
+            isValidationRequested = true
+            stage = .validate(challengeResponses.map(\.url))
         }
         return proceed()
     }
@@ -230,22 +230,22 @@ struct ACMEOrderMachine: Sendable {
     /// The next step, which is a request unless something else has to come first.
     mutating func proceed() -> Step {
         guard let directory else {
-            question = .directory
+            pendingRequest = .directory
             return .send(Request(method: .get, url: directoryURL))
         }
-        if case .prove = stage { return .prove(proofs.map(\.proof)) }
+        if case .provision = stage { return .provision(challengeResponses.map(\.proof)) }
         if ![.account, .contact].contains(stage), goal == nil { return .registered }
         if stage == .order, let profile = goal?.profile, directory.meta?.profiles?[profile] == nil {
             let offered = directory.meta?.profiles?.keys.sorted().joined(separator: ", ") ?? "none"
             return .failed(Failure(text: "ACME server has no profile \(profile); available: \(offered)"))
         }
         guard let nonce else {
-            question = .nonce
+            pendingRequest = .nonce
             // Alternate between HEAD and GET, since an intermediate proxy may intercept either.
             return .send(Request(method: tries.isMultiple(of: 2) ? .head : .get, url: directory.newNonce))
         }
         self.nonce = nil
-        question = .signed
+        pendingRequest = .signed
         let (url, payload) = message(directory)
         return .send(
             Request(method: .post, url: url, body: ACMERequestSigner.bytes(payload, to: url, nonce: nonce, by: account))
@@ -258,9 +258,9 @@ struct ACMEOrderMachine: Sendable {
         case .account: (directory.newAccount, CanonicalJSON.encode(newAccount(directory)))
         case .contact: (account.url ?? directory.newAccount, CanonicalJSON.encode(["contact": contact ?? []]))
         case .order: (directory.newOrder, CanonicalJSON.encode(newOrder(directory)))
-        case .look, .prove: (order ?? directory.newOrder, [])
-        case .authorizations(let urls), .reasons(let urls, _), .alternates(let urls): (urls.first ?? "", [])
-        case .tell(let urls): (urls.first ?? "", Array("{}".utf8))
+        case .poll, .provision: (order ?? directory.newOrder, [])
+        case .authorizations(let urls), .failureReasons(let urls, _), .alternates(let urls): (urls.first ?? "", [])
+        case .validate(let urls): (urls.first ?? "", Array("{}".utf8))
         case .finalize(let url): (url, CanonicalJSON.encode(["csr": Base64.text(of: goal?.request ?? [], as: .url)]))
         case .fetch(let url): (url, [])
         }

@@ -3,7 +3,7 @@ enum Timestamp {
     private static let months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"]
 
     /// Parses RFC 3339, such as `2026-12-22T19:43:03Z`, with an optional fraction or UTC offset.
-    static func internet(_ text: String) -> Int? {
+    static func rfc3339(_ text: String) -> Int? {
         let characters = Array(text.utf8)
         guard characters.count >= 20, characters[10] | 0x20 == UInt8(ascii: "t"),
             let year = number(characters[0..<4]), let month = number(characters[5..<7]),

@@ -6,19 +6,19 @@ import Glibc
 /// The arguments match lego's `exec` provider: `present` or `cleanup`, the record name with a trailing dot, and the
 /// value. The environment has certbot's hook variables plus the node's, which may hold credentials.
 enum DNSHook {
-    private static let patience = Duration.seconds(120)
+    private static let timeout = Duration.seconds(120)
     /// Bytes of a program's output that are reported when it fails.
-    private static let wordsMax = 300
+    private static let outputMax = 300
     /// Prefixes of the systemd variables that hooks must not inherit.
-    private static let ownVariables = ["NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"]
+    private static let systemdVariables = ["NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"]
 
     /// Runs a hook for a challenge's TXT record; blocks.
     ///
     /// - Returns: An error message, or nil on success.
-    static func run(_ program: String, _ action: String, _ proof: ACMEOrderMachine.ChallengeResponse) -> String? {
-        let arguments = [program, action, "_acme-challenge.\(proof.name).", proof.record]
+    static func run(_ program: String, _ action: String, _ challenge: ACMEOrderMachine.ChallengeResponse) -> String? {
+        let arguments = [program, action, "_acme-challenge.\(challenge.name).", challenge.record]
         let variables = [
-            "CERTBOT_DOMAIN=\(proof.name)", "CERTBOT_VALIDATION=\(proof.record)", "CERTBOT_TOKEN=\(proof.token)",
+            "CERTBOT_DOMAIN=\(challenge.name)", "CERTBOT_VALIDATION=\(challenge.record)", "CERTBOT_TOKEN=\(challenge.token)",
         ]
         return self.run(arguments, variables).map { "\(program) \(action): \($0)" }
     }
@@ -37,21 +37,21 @@ enum DNSHook {
         let (code, process) = self.spawn(arguments, variables, output: ends[1])
         close(ends[1])
         guard code == 0 else { return String(cString: strerror(code)) }
-        let end = ContinuousClock.now + self.patience
-        var (words, status) = ([UInt8](), CInt(0))
+        let end = ContinuousClock.now + self.timeout
+        var (captured, status) = ([UInt8](), CInt(0))
         while true {
             let ended = waitpid(process, &status, WNOHANG)
             if ended < 0, errno != EINTR { return "waitpid failed: \(String(cString: strerror(errno)))" }
             let isOver = ended > 0
             var chunk = [UInt8](repeating: 0, count: 4_096)
             let count = read(ends[0], &chunk, chunk.count)
-            if count > 0, words.count < self.wordsMax { words += chunk[..<count] }
+            if count > 0, captured.count < self.outputMax { captured += chunk[..<count] }
             if isOver { break }
             if ContinuousClock.now >= end { kill(-process, SIGKILL) }
             usleep(10_000)
         }
         guard status != 0 else { return nil }
-        let text = String(decoding: words.prefix(self.wordsMax), as: UTF8.self)
+        let text = String(decoding: captured.prefix(self.outputMax), as: UTF8.self)
             .split(whereSeparator: \.isNewline).joined(separator: " ")
         let ending = status & 0x7F == 0 ? "status \(status >> 8 & 0xFF)" : "killed by signal \(status & 0x7F)"
         return text.isEmpty ? ending : "\(ending): \(text)"
@@ -69,8 +69,8 @@ enum DNSHook {
         posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO)
         posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO)
         var given: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) } + [nil]
-        var surroundings: [UnsafeMutablePointer<CChar>?] = (variables + self.variables).map { strdup($0) } + [nil]
-        defer { for text in given + surroundings { free(text) } }
+        var environment: [UnsafeMutablePointer<CChar>?] = (variables + self.variables).map { strdup($0) } + [nil]
+        defer { for text in given + environment { free(text) } }
         // Use a new process group, so that it can be killed as a whole, and default signal handling.
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
@@ -83,14 +83,14 @@ enum DNSHook {
         let flags = POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF
         posix_spawnattr_setflags(&attributes, Int16(flags))
         var process: pid_t = 0
-        return (posix_spawn(&process, arguments[0], &actions, &attributes, &given, &surroundings), process)
+        return (posix_spawn(&process, arguments[0], &actions, &attributes, &given, &environment), process)
     }
 
     /// The node's environment variables without those from systemd.
     private static var variables: [String] {
-        let bytes = (try? FileContents(path: "/proc/self/environ", sizeMax: 1 << 20).bytes) ?? []
+        let bytes = (try? FileContents(path: "/proc/self/environ", maxSize: 1 << 20).bytes) ?? []
         return bytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }.filter { variable in
-            !self.ownVariables.contains { variable.hasPrefix($0) }
+            !self.systemdVariables.contains { variable.hasPrefix($0) }
         }
     }
 }

@@ -13,9 +13,9 @@ enum DNSUpdateClient {
     }
 
     /// The timeout for connecting and for each read or write.
-    private static let patience = 10
+    private static let timeoutSeconds = 10
 
-    static func ask(_ server: Endpoint, _ message: [UInt8]) throws(Failure) -> [UInt8] {
+    static func exchange(_ server: Endpoint, _ message: [UInt8]) throws(Failure) -> [UInt8] {
         guard case .ip(let host, let port) = server, let address = try? SocketAddress(ipAddress: host, port: port)
         else {
             throw Failure(text: "no address")
@@ -24,7 +24,7 @@ enum DNSUpdateClient {
         let descriptor = socket(CInt(address.protocol.rawValue), kind, 0)
         guard descriptor >= 0 else { throw .last }
         defer { close(descriptor) }
-        var time = timeval(tv_sec: self.patience, tv_usec: 0)
+        var time = timeval(tv_sec: self.timeoutSeconds, tv_usec: 0)
         for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
             setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
         }

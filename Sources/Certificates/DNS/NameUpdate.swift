@@ -11,7 +11,7 @@ struct DNSUpdate: Sendable {
 
         /// A key in base64, as `tsig-keygen` prints it; nil when the text is not base64.
         init?(name: String, text: [UInt8]) {
-            guard let bytes = Base64.decodeEither(text.filter { $0 > UInt8(ascii: " ") }), !bytes.isEmpty else {
+            guard let bytes = Base64.decodeLenient(text.filter { $0 > UInt8(ascii: " ") }), !bytes.isEmpty else {
                 return nil
             }
             self.name = name
@@ -23,7 +23,7 @@ struct DNSUpdate: Sendable {
     enum Response: Sendable, Equatable {
         case done
         /// The server does not have this zone; the record may belong to another one of ``NameUpdate/zones``.
-        case otherZone
+        case wrongZone
         /// The server does not accept the signature, with this error (RFC 8945, 5.2).
         case badSignature(Int)
         /// The server refused the update, with this response code.
@@ -36,7 +36,7 @@ struct DNSUpdate: Sendable {
     /// The TTL in seconds.
     ///
     /// It is short because a wildcard may be validated at the same name right afterwards.
-    private static let life = 1
+    private static let ttl = 1
 
     var name: String
     /// The TXT value, up to 255 bytes.
@@ -68,7 +68,7 @@ struct DNSUpdate: Sendable {
         let labels = name.split(separator: ".").dropLast(zone.split(separator: ".").count)
         message += Self.wire(labels.joined(separator: ".")).dropLast() + [0xC0, 12]
         let content = Array(text.utf8.prefix(255))
-        message += Self.number(16, 2) + Self.number(isRemoval ? 254 : 1, 2) + Self.number(isRemoval ? 0 : Self.life, 4)
+        message += Self.number(16, 2) + Self.number(isRemoval ? 254 : 1, 2) + Self.number(isRemoval ? 0 : Self.ttl, 4)
         message += Self.number(content.count + 1, 2) + [UInt8(content.count)] + content
         return sign(message, key, id: id, now: now)
     }
@@ -78,7 +78,7 @@ struct DNSUpdate: Sendable {
         let time = Self.number(now, 6) + Self.number(Self.fudge, 2)
         let nothing: [UInt8] = [0, 0, 0, 0]
         let signed = message + owner + Self.number(255, 2) + nothing + algorithm + time + nothing
-        let code = HMACSHA256(key: key.secret).code(of: signed)
+        let code = HMACSHA256(key: key.secret).authenticationCode(of: signed)
         let content = algorithm + time + Self.number(code.count, 2) + code + Self.number(Int(id), 2) + nothing
         var whole = message
         // The header counts the signature as one more additional record.
@@ -88,13 +88,13 @@ struct DNSUpdate: Sendable {
     }
 
     /// Reads a response; nil when it belongs to another message.
-    static func answer(_ bytes: [UInt8], id: UInt16) -> Response? {
+    static func parseResponse(_ bytes: [UInt8], id: UInt16) -> Response? {
         guard bytes.count >= 12, Array(bytes[..<2]) == number(Int(id), 2), bytes[2] & 0x80 != 0 else { return nil }
         switch Int(bytes[3] & 15) {
         case 0: return .done
         case 9 where signatureError(bytes) != 0: return .badSignature(signatureError(bytes))
         // The server is not authoritative for the zone, or the name is not in it.
-        case 9, 10: return .otherZone
+        case 9, 10: return .wrongZone
         case let code: return .refused(code)
         }
     }

@@ -15,7 +15,7 @@ final class HTTPClientExchange: @unchecked Sendable {
         self.promise = promise
     }
 
-    var isOver: Bool { self.promise == nil }
+    var isFinished: Bool { self.promise == nil }
 
     /// Completes the request once.
     ///
@@ -30,9 +30,9 @@ final class HTTPClientExchange: @unchecked Sendable {
     /// The serialized request.
     var bytes: ByteBuffer {
         let request = self.request
-        var head = "\(request.method) \(request.address.target) HTTP/1.1\r\nHost: \(request.address.hostField)\r\n"
-        if !request.fields.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
-        for field in request.fields { head += "\(field.name): \(field.value)\r\n" }
+        var head = "\(request.method) \(request.address.target) HTTP/1.1\r\nHost: \(request.address.hostHeader)\r\n"
+        if !request.headers.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
+        for header in request.headers { head += "\(header.name): \(header.value)\r\n" }
         if !request.body.isEmpty || request.method == "POST" { head += "Content-Length: \(request.body.count)\r\n" }
         var bytes = ByteBuffer(string: "\(head)\r\n")
         bytes.writeBytes(request.body)
@@ -49,12 +49,12 @@ final class HTTPClientConnection: ChannelInboundHandler {
     private let becameIdle: (HTTPClientConnection) -> Void
     private var context: ChannelHandlerContext?
     private var exchange: HTTPClientExchange?
-    private var reader = BufferedResponseReader(isToHead: false, contentMax: 0)
+    private var reader = BufferedResponseReader(isHeadRequest: false, contentMax: 0)
     /// Called if the connection closes before the first response byte.
-    private var orElse: (() -> Void)?
-    private var fault: String?
+    private var retry: (() -> Void)?
+    private var failureReason: String?
     /// Whether the connection closed without a TLS close_notify, so the response may be truncated.
-    private var isCutOff = false
+    private var isTruncated = false
 
     init(becameIdle: @escaping (HTTPClientConnection) -> Void) {
         self.becameIdle = becameIdle
@@ -67,20 +67,20 @@ final class HTTPClientConnection: ChannelInboundHandler {
     /// Sends a request.
     ///
     /// `retry` is called if a reused connection closes before the first response byte. If it is nil, the request fails.
-    func ask(_ exchange: HTTPClientExchange, orElse: (() -> Void)?) {
-        guard !exchange.isOver, let context = self.context, context.channel.isActive else {
+    func send(_ exchange: HTTPClientExchange, retry: (() -> Void)?) {
+        guard !exchange.isFinished, let context = self.context, context.channel.isActive else {
             self.close()
-            if let orElse {
-                orElse()
+            if let retry {
+                retry()
             } else {
-                exchange.end(.failure(HTTPClient.Failure(text: self.fault ?? "invalid response")))
+                exchange.end(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))
             }
             return
         }
         self.exchange = exchange
-        self.orElse = orElse
+        self.retry = retry
         exchange.connection = self
-        self.reader = BufferedResponseReader(isToHead: exchange.request.method == "HEAD", contentMax: exchange.request.sizeMax)
+        self.reader = BufferedResponseReader(isHeadRequest: exchange.request.method == "HEAD", contentMax: exchange.request.sizeMax)
         context.writeAndFlush(self.wrapOutboundOut(exchange.bytes), promise: nil)
     }
 
@@ -90,45 +90,45 @@ final class HTTPClientConnection: ChannelInboundHandler {
         // Unsolicited bytes would be mistaken for the next response.
         guard let exchange = self.exchange else { return self.close() }
         let progress = self.reader.read(self.unwrapInboundIn(data))
-        if let piece = exchange.request.piece, self.reader.status == 200, progress != .tooLong {
+        if let onChunk = exchange.request.onChunk, self.reader.status == 200, progress != .tooLong {
             let bytes = self.reader.takeContent()
-            if !bytes.isEmpty { piece(bytes) }
+            if !bytes.isEmpty { onChunk(bytes) }
         }
-        self.use(progress)
+        self.handle(progress)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        self.fault = self.fault ?? BackendTLSError(error)?.text
-        if case NIOSSLError.uncleanShutdown = error { self.isCutOff = true }
+        self.failureReason = self.failureReason ?? BackendTLSError(error)?.text
+        if case NIOSSLError.uncleanShutdown = error { self.isTruncated = true }
         context.close(promise: nil)
     }
 
     func channelInactive(context: ChannelHandlerContext) {
         guard self.exchange != nil else { return }
-        if self.reader.isUntouched, let orElse = self.orElse {
+        if self.reader.isEmpty, let retry = self.retry {
             self.exchange = nil
-            orElse()
+            retry()
         } else {
-            self.use(self.isCutOff ? .failed : self.reader.ended())
+            self.handle(self.isTruncated ? .failed : self.reader.ended())
         }
     }
 
-    private func use(_ progress: BufferedResponseReader.Progress) {
+    private func handle(_ progress: BufferedResponseReader.Progress) {
         guard progress != .incomplete, let exchange = self.exchange else { return }
         self.exchange = nil
-        self.orElse = nil
+        self.retry = nil
         switch progress {
         case .incomplete: break
         case .complete:
-            let answer = HTTPClient.Response(
+            let response = HTTPClient.Response(
                 status: self.reader.status ?? 0,
-                fields: self.reader.fields,
+                headers: self.reader.headers,
                 body: Array(self.reader.content.readableBytesView)
             )
             if self.reader.keepsConnection { self.becameIdle(self) } else { self.close() }
-            exchange.end(.success(answer))
+            exchange.end(.success(response))
         case .tooLong: exchange.end(.failure(HTTPClient.Failure.tooLarge))
-        case .failed: exchange.end(.failure(HTTPClient.Failure(text: self.fault ?? "invalid response")))
+        case .failed: exchange.end(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))
         }
     }
 }

@@ -12,11 +12,11 @@ package struct BufferedResponseReader {
         case failed
     }
 
-    private static let limits = HeadLimits(headerSize: 16_384, headerFields: 100)
+    private static let limits = HeadLimits(headerSize: 16_384, headerCount: 100)
 
-    private let isToHead: Bool
+    private let isHeadRequest: Bool
     private let contentMax: Int
-    private let keepsFields: Bool
+    private let keepsHeaders: Bool
     private let parser = HeadParser()
     private var progress = HeadScanProgress()
     /// Received bytes that are not yet parsed.
@@ -25,7 +25,7 @@ package struct BufferedResponseReader {
     /// The final status, once the response head is complete.
     package private(set) var status: Int?
     /// The response headers with lowercase names; empty unless `keepsHeaders` is set.
-    private(set) var fields: [(name: String, value: String)] = []
+    private(set) var headers: [(name: String, value: String)] = []
     /// The body received so far.
     package private(set) var content = ByteBuffer()
     /// Whether the connection can be reused after this response.
@@ -37,14 +37,14 @@ package struct BufferedResponseReader {
     ///   - isHeadRequest: Whether the request's method is HEAD.
     ///   - contentMax: The maximum body size in bytes.
     ///   - keepsHeaders: Whether to collect the response headers.
-    package init(isToHead: Bool, contentMax: Int, keepsFields: Bool = true) {
-        self.isToHead = isToHead
+    package init(isHeadRequest: Bool, contentMax: Int, keepsHeaders: Bool = true) {
+        self.isHeadRequest = isHeadRequest
         self.contentMax = contentMax
-        self.keepsFields = keepsFields
+        self.keepsHeaders = keepsHeaders
     }
 
     /// Whether no response bytes have been received.
-    var isUntouched: Bool { self.status == nil && self.bytes.readableBytes == 0 }
+    var isEmpty: Bool { self.status == nil && self.bytes.readableBytes == 0 }
 
     package mutating func read(_ arrived: ByteBuffer) -> Progress {
         self.bytes.writeImmutableBuffer(arrived)
@@ -80,16 +80,16 @@ package struct BufferedResponseReader {
     package func ended() -> Progress { self.body?.endsByClosing ?? false ? .complete : .failed }
 
     private mutating func parseHead() -> HeadParseResult {
-        var fields: [(name: String, value: String)] = []
+        var headers: [(name: String, value: String)] = []
         let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadParseResult in
             guard self.progress.mayBeComplete(raw, limits: Self.limits) else { return .incomplete }
-            let method: Method = self.isToHead ? .head : .get
+            let method: Method = self.isHeadRequest ? .head : .get
             let outcome = self.parser.parseResponse(raw, limits: Self.limits, requestMethod: method)
-            if case .complete = outcome { fields = self.fields(raw) }
+            if case .complete = outcome { headers = self.headers(raw) }
             guard case .failed = outcome else { return outcome }
             // Fall back to lenient parsing, like other clients.
-            let (second, clean) = self.parser.parseLooseResponse(raw, limits: Self.limits, requestMethod: method)
-            if case .complete = second { fields = clean.withUnsafeBytes { self.fields($0) } }
+            let (second, clean) = self.parser.parseLenientResponse(raw, limits: Self.limits, requestMethod: method)
+            if case .complete = second { headers = clean.withUnsafeBytes { self.headers($0) } }
             return second
         }
         guard case .complete = outcome else { return outcome }
@@ -98,19 +98,19 @@ package struct BufferedResponseReader {
         // Skip 1xx responses.
         guard response.status >= 200 else { return outcome }
         self.status = response.status
-        self.fields = fields
+        self.headers = headers
         self.keepsConnection = response.keepAlive
         self.body = BodyReader(response.framing)
         return outcome
     }
 
     /// Copies the headers from `raw`, the head that was just parsed.
-    private func fields(_ raw: UnsafeRawBufferPointer) -> [(name: String, value: String)] {
-        guard self.keepsFields else { return [] }
-        return (0..<self.parser.fieldCount).map { index in
-            let field = self.parser.field(index)
-            let name = String(decoding: field.name.slice(of: raw), as: UTF8.self).lowercased()
-            return (name, String(decoding: field.value.slice(of: raw), as: UTF8.self))
+    private func headers(_ raw: UnsafeRawBufferPointer) -> [(name: String, value: String)] {
+        guard self.keepsHeaders else { return [] }
+        return (0..<self.parser.headerCount).map { index in
+            let header = self.parser.header(index)
+            let name = String(decoding: header.name.slice(of: raw), as: UTF8.self).lowercased()
+            return (name, String(decoding: header.value.slice(of: raw), as: UTF8.self))
         }
     }
 }

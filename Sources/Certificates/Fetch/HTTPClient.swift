@@ -16,7 +16,7 @@ package final class HTTPClient: @unchecked Sendable {
         package var method: String
         package var address: HTTPURL
         /// Additional request headers.
-        package var fields: [(name: String, value: String)]
+        package var headers: [(name: String, value: String)]
         package var body: [UInt8]
         /// How long the whole exchange may take.
         package var timeout: Duration
@@ -25,9 +25,9 @@ package final class HTTPClient: @unchecked Sendable {
         /// Whether to retry if a reused connection closes before the response starts.
         ///
         /// The server may have processed the request.
-        package var mayRepeat: Bool
+        package var isRetryable: Bool
         /// Streams the body of a 200 response, which is then returned with an empty body.
-        package var piece: (@Sendable ([UInt8]) -> Void)?
+        package var onChunk: (@Sendable ([UInt8]) -> Void)?
 
         /// Creates a request.
         ///
@@ -35,21 +35,21 @@ package final class HTTPClient: @unchecked Sendable {
         package init(
             method: String = "GET",
             _ address: HTTPURL,
-            fields: [(name: String, value: String)] = [],
+            headers: [(name: String, value: String)] = [],
             body: [UInt8] = [],
             timeout: Duration = .seconds(30),
             sizeMax: Int = 1 << 20,
-            mayRepeat: Bool? = nil,
-            piece: (@Sendable ([UInt8]) -> Void)? = nil
+            isRetryable: Bool? = nil,
+            onChunk: (@Sendable ([UInt8]) -> Void)? = nil
         ) {
             self.method = method
             self.address = address
-            self.fields = fields
+            self.headers = headers
             self.body = body
             self.timeout = timeout
             self.sizeMax = sizeMax
-            self.mayRepeat = mayRepeat ?? Self.isSafe(method)
-            self.piece = piece
+            self.isRetryable = isRetryable ?? Self.isSafe(method)
+            self.onChunk = onChunk
         }
 
         /// Whether a method changes nothing at the server.
@@ -59,11 +59,11 @@ package final class HTTPClient: @unchecked Sendable {
     package struct Response: Sendable {
         package var status: Int
         /// The response headers, with lowercase names.
-        package var fields: [(name: String, value: String)]
+        package var headers: [(name: String, value: String)]
         package var body: [UInt8]
 
         /// The value of the first header with this lowercase name.
-        package subscript(name: String) -> String? { self.fields.first { $0.name == name }?.value }
+        package subscript(name: String) -> String? { self.headers.first { $0.name == name }?.value }
     }
 
     package struct Failure: Error, Equatable {
@@ -85,7 +85,7 @@ package final class HTTPClient: @unchecked Sendable {
     /// How long a request waits for changed TLS files to load.
     ///
     /// A slower reload applies to later requests.
-    private static let filesTime = TimeAmount.seconds(1)
+    private static let fileReloadTimeout = TimeAmount.seconds(1)
     /// The maximum number of redirects per request.
     private static let redirectMax = 5
 
@@ -97,11 +97,11 @@ package final class HTTPClient: @unchecked Sendable {
 
     /// The result of the last check of the certificate and key files.
     private struct FileReloadState {
-        var isUnderWay = false
+        var isInProgress = false
         /// Why changed files cannot be used; nil while they can.
-        var refusal: String?
+        var rejection: String?
         /// Whether `takeReloadError()` has yet to return the error.
-        var isNews = false
+        var isUnreported = false
     }
 
     /// Creates a client; blocks while reading the CA certificates.
@@ -110,9 +110,9 @@ package final class HTTPClient: @unchecked Sendable {
     ///   - caFile: A PEM file of trusted CAs, or nil for the system trust store.
     ///   - eventLoop: The event loop for all connections.
     /// - Throws: If the file is unreadable or invalid.
-    package convenience init(trusting authorities: String? = nil, eventLoop: any EventLoop) throws {
+    package convenience init(trusting caFile: String? = nil, eventLoop: any EventLoop) throws {
         var settings = Pool.TLS.defaults
-        settings.authorities = authorities
+        settings.caFile = caFile
         try self.init(settings, eventLoop: eventLoop)
     }
 
@@ -130,10 +130,10 @@ package final class HTTPClient: @unchecked Sendable {
     }
 
     /// Returns, once, why changed certificate or key files could not be loaded.
-    package func takeRefusal() -> String? {
+    package func takeReloadError() -> String? {
         self.files.withLockedValue { files in
-            defer { files.isNews = false }
-            return files.isNews ? files.refusal : nil
+            defer { files.isUnreported = false }
+            return files.isUnreported ? files.rejection : nil
         }
     }
 
@@ -143,11 +143,11 @@ package final class HTTPClient: @unchecked Sendable {
     ///
     /// - Returns: The complete response, whatever its status.
     package func send(_ request: Request) async throws(Failure) -> Response {
-        await self.lookAtFiles()
+        await self.reloadChangedFiles()
         do throws(Failure) {
-            return try await self.follow(request)
+            return try await self.sendFollowingRedirects(request)
         } catch {
-            guard error != .tooLarge, let reason = self.files.withLockedValue({ $0.refusal }) else { throw error }
+            guard error != .tooLarge, let reason = self.files.withLockedValue({ $0.rejection }) else { throw error }
             throw Failure(text: "\(error.text); changed certificates cannot be used: \(reason)")
         }
     }
@@ -155,43 +155,43 @@ package final class HTTPClient: @unchecked Sendable {
     /// Reloads changed files on the thread pool.
     ///
     /// A hung disk delays a request only briefly and blocks at most one thread.
-    private func lookAtFiles() async {
+    private func reloadChangedFiles() async {
         let isFree = self.files.withLockedValue { files in
-            defer { files.isUnderWay = true }
-            return !files.isUnderWay
+            defer { files.isInProgress = true }
+            return !files.isInProgress
         }
         guard isFree else { return }
         let files = self.files
-        let goesOn = self.eventLoop.makePromise(of: Void.self)
-        let alarm = self.eventLoop.scheduleTask(in: Self.filesTime) { goesOn.succeed() }
+        let done = self.eventLoop.makePromise(of: Void.self)
+        let timer = self.eventLoop.scheduleTask(in: Self.fileReloadTimeout) { done.succeed() }
         NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop, self.refresh).whenComplete { result in
             files.withLockedValue { files in
-                files.isUnderWay = false
+                files.isInProgress = false
                 switch result {
-                case .success(.refused(let reason)): (files.refusal, files.isNews) = (reason, true)
-                case .success(.taken): (files.refusal, files.isNews) = (nil, false)
+                case .success(.rejected(let reason)): (files.rejection, files.isUnreported) = (reason, true)
+                case .success(.reloaded): (files.rejection, files.isUnreported) = (nil, false)
                 case .success(.none), .failure: break
                 }
             }
-            alarm.cancel()
-            goesOn.succeed()
+            timer.cancel()
+            done.succeed()
         }
-        try? await goesOn.futureResult.get()
+        try? await done.futureResult.get()
     }
 
-    private func follow(_ request: Request) async throws(Failure) -> Response {
+    private func sendFollowingRedirects(_ request: Request) async throws(Failure) -> Response {
         let end = ContinuousClock.now + request.timeout
         var request = request
         for _ in 0...Self.redirectMax {
-            let answer = try await self.ask(request)
-            guard let next = request.redirected(by: answer) else { return answer }
+            let response = try await self.sendOnce(request)
+            guard let next = request.redirected(by: response) else { return response }
             request = next
             request.timeout = max(.zero, end - .now)
         }
         throw Failure(text: "more than \(Self.redirectMax) redirects")
     }
 
-    private func ask(_ request: Request) async throws(Failure) -> Response {
+    private func sendOnce(_ request: Request) async throws(Failure) -> Response {
         do {
             return try await self.eventLoop.flatSubmit { self.begin(request) }.get()
         } catch {
@@ -202,14 +202,14 @@ package final class HTTPClient: @unchecked Sendable {
     private func begin(_ request: Request) -> EventLoopFuture<Response> {
         let promise = self.eventLoop.makePromise(of: Response.self)
         let exchange = HTTPClientExchange(request, promise)
-        let alarm = self.eventLoop.scheduleTask(in: TimeAmount(request.timeout)) {
+        let timer = self.eventLoop.scheduleTask(in: TimeAmount(request.timeout)) {
             exchange.end(.failure(Failure(text: "response timeout")))
         }
-        promise.futureResult.whenComplete { _ in alarm.cancel() }
-        if request.mayRepeat, let index = self.idle.lastIndex(where: { $0.origin == request.address.origin }) {
+        promise.futureResult.whenComplete { _ in timer.cancel() }
+        if request.isRetryable, let index = self.idle.lastIndex(where: { $0.origin == request.address.origin }) {
             let connection = self.idle.remove(at: index).connection
             // The server may be closing this connection, in which case retry on a new one.
-            connection.ask(exchange) { self.open(for: exchange) }
+            connection.send(exchange) { self.open(for: exchange) }
         } else {
             self.open(for: exchange)
         }
@@ -217,9 +217,9 @@ package final class HTTPClient: @unchecked Sendable {
     }
 
     private func open(for exchange: HTTPClientExchange) {
-        guard !exchange.isOver else { return }
+        guard !exchange.isFinished else { return }
         let address = exchange.request.address
-        let connection = HTTPClientConnection { [weak self] connection in self?.keep(connection, to: address.origin) }
+        let connection = HTTPClientConnection { [weak self] connection in self?.returnToPool(connection, to: address.origin) }
         let (tls, endpoint) = (address.isSecure ? self.tls : nil, address.endpoint)
         let bound = NIOLoopBound(connection, eventLoop: self.eventLoop)
         let bootstrap = ClientBootstrap(group: self.eventLoop)
@@ -237,13 +237,13 @@ package final class HTTPClient: @unchecked Sendable {
             : bootstrap.connect(host: origin.host, port: origin.port)
         channel.whenComplete { result in
             switch result {
-            case .success: bound.value.ask(exchange, orElse: nil)
+            case .success: bound.value.send(exchange, retry: nil)
             case .failure(let error): exchange.end(.failure(Failure(connecting: error, isSocket: origin.isSocket)))
             }
         }
     }
 
-    private func keep(_ connection: HTTPClientConnection, to origin: HTTPURL.Origin) {
+    private func returnToPool(_ connection: HTTPClientConnection, to origin: HTTPURL.Origin) {
         guard self.idle.count < Self.idleMax else { return connection.close() }
         self.idle.append((origin, connection))
         self.eventLoop.assumeIsolated().scheduleTask(in: Self.idleTime) {
@@ -257,22 +257,22 @@ extension HTTPClient.Request {
     /// The headers kept on a cross-origin redirect.
     ///
     /// Any other could contain a secret.
-    private static let openFields: Set<String> = [
+    private static let crossOriginHeaders: Set<String> = [
         "accept", "accept-encoding", "if-modified-since", "if-none-match",
     ]
 
     /// Returns the request for a redirect, or nil if the response is final.
     ///
     /// A redirect from https to http is not followed.
-    fileprivate func redirected(by answer: HTTPClient.Response) -> Self? {
-        guard Self.isSafe(self.method), [301, 302, 303, 307, 308].contains(answer.status),
-            let next = answer["location"].flatMap({ self.address.resolving($0) }),
+    fileprivate func redirected(by response: HTTPClient.Response) -> Self? {
+        guard Self.isSafe(self.method), [301, 302, 303, 307, 308].contains(response.status),
+            let next = response["location"].flatMap({ self.address.resolving($0) }),
             next.isSecure || !self.address.isSecure
         else { return nil }
         var request = self
         request.address = next
         if next.origin != self.address.origin {
-            request.fields.removeAll { !Self.openFields.contains($0.name.lowercased()) }
+            request.headers.removeAll { !Self.crossOriginHeaders.contains($0.name.lowercased()) }
         }
         return request
     }

@@ -60,7 +60,7 @@ package struct HTTPURL: Sendable, Hashable {
         let scheme = self.isSecure ? "https:" : "http:"
         if text.hasPrefix("//") { return HTTPURL(scheme + text) }
         let path = self.target.prefix { $0 != "?" }
-        let origin = "\(scheme)//\(self.hostField)"
+        let origin = "\(scheme)//\(self.hostHeader)"
         if text.hasPrefix("/") { return HTTPURL(origin + text) }
         if text.isEmpty || text.hasPrefix("?") { return HTTPURL(origin + path + text) }
         // A colon before any slash ends a scheme.
@@ -72,7 +72,7 @@ package struct HTTPURL: Sendable, Hashable {
     package var isSecure: Bool { self.origin.isSecure }
 
     /// The value of `Host`.
-    var hostField: String {
+    var hostHeader: String {
         if self.origin.isSocket { return "localhost" }
         let host = self.origin.host.contains(":") ? "[\(self.origin.host)]" : self.origin.host
         return self.origin.port == (self.isSecure ? 443 : 80) ? host : "\(host):\(self.origin.port)"

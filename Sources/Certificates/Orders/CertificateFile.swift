@@ -9,9 +9,9 @@ struct CertificateStateFile: Sendable {
         /// The contents of this node's file, plus the records from other nodes' files in the directory.
         var text = CertificateFileContents(records: [])
         /// The error in this node's file, if any.
-        var trouble: String?
+        var errorMessage: String?
         /// Whether the node's own file must not be replaced.
-        var isGuarded = false
+        var isWriteProtected = false
     }
 
     private static let prefix = "certificates-"
@@ -19,12 +19,12 @@ struct CertificateStateFile: Sendable {
     /// The maximum number of other nodes' files that are read.
     private static let othersMax = 100
 
-    private let folder: String
+    private let directory: String
     private let path: String
 
-    init(in folder: String, nodeName: String) {
-        self.folder = folder
-        self.path = "\(folder)/\(Self.prefix)\(PercentEncoding.encode(nodeName))\(Self.suffix)"
+    init(in directory: String, nodeName: String) {
+        self.directory = directory
+        self.path = "\(directory)/\(Self.prefix)\(PercentEncoding.encode(nodeName))\(Self.suffix)"
     }
 
     /// Reads the files of this node and of other nodes in the same directory.
@@ -33,22 +33,22 @@ struct CertificateStateFile: Sendable {
     func read() -> LoadResult {
         var found = LoadResult()
         if let bytes = self.bytes(at: self.path, into: &found) {
-            do throws(CertificateFileContents.Fault) {
+            do throws(CertificateFileContents.ParseError) {
                 found.text = try CertificateFileContents(bytes)
             } catch {
                 switch error {
-                case .later:
-                    found.isGuarded = true
-                    found.trouble = "\(self.path): written in a newer release's format"
+                case .newerFormat:
+                    found.isWriteProtected = true
+                    found.errorMessage = "\(self.path): written in a newer release's format"
                 case .damaged:
                     // Kept for an operator to examine, since the file will be written again.
                     FileOperations.move(self.path, to: self.path + ".damaged")
-                    found.trouble = "\(self.path): damaged, and moved to \(self.path).damaged"
+                    found.errorMessage = "\(self.path): damaged, and moved to \(self.path).damaged"
                 }
             }
         }
-        let others = FileOperations.names(in: self.folder).filter { $0.hasPrefix(Self.prefix) && $0.hasSuffix(Self.suffix) }
-        for path in others.sorted().map({ "\(self.folder)/\($0)" }).filter({ $0 != self.path }).prefix(Self.othersMax) {
+        let others = FileOperations.names(in: self.directory).filter { $0.hasPrefix(Self.prefix) && $0.hasSuffix(Self.suffix) }
+        for path in others.sorted().map({ "\(self.directory)/\($0)" }).filter({ $0 != self.path }).prefix(Self.othersMax) {
             var other = LoadResult()
             if let text = self.bytes(at: path, into: &other).flatMap({ try? CertificateFileContents($0) }) {
                 found.text.records += text.records
@@ -60,11 +60,11 @@ struct CertificateStateFile: Sendable {
     /// The bytes of a file; nil where there is none, or when it cannot be read.
     private func bytes(at path: String, into found: inout LoadResult) -> [UInt8]? {
         do throws(FileReadError) {
-            return try FileContents(path: path, sizeMax: CertificateFileContents.sizeMax, isRegular: true).bytes
+            return try FileContents(path: path, maxSize: CertificateFileContents.sizeMax, isRegular: true).bytes
         } catch {
             if !error.isMissing {
-                found.isGuarded = true
-                found.trouble = "\(path): cannot be read: \(error.text)"
+                found.isWriteProtected = true
+                found.errorMessage = "\(path): cannot be read: \(error.text)"
             }
             return nil
         }
@@ -93,17 +93,17 @@ struct CertificateFileContents: Sendable, Equatable {
     enum ParseError: Error, Equatable {
         case damaged
         /// The file is intact, and its format is one that only later releases know.
-        case later
+        case newerFormat
     }
 
     var records: [SharedRecord]
     /// Lines that only later releases understand; they are written back unchanged.
-    var otherLines: [[UInt8]] = []
+    var unknownLines: [[UInt8]] = []
 
     /// The bytes of the file.
     var bytes: [UInt8] {
         var text = Self.heading + [UInt8(ascii: "\n")]
-        let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + otherLines
+        let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines
         for line in lines { text += line + [UInt8(ascii: "\n")] }
         return text + Self.end(of: text[...], lines: lines.count) + [UInt8(ascii: "\n")]
     }
@@ -128,13 +128,13 @@ extension CertificateFileContents {
         guard Array(lines[last]) == Self.end(of: bytes[..<lines[last].startIndex], lines: last - 1) else {
             throw .damaged
         }
-        guard Array(lines[0]) == Self.heading else { throw .later }
+        guard Array(lines[0]) == Self.heading else { throw .newerFormat }
         records = []
         for line in lines[1..<last] {
             if let record = CanonicalJSON.decode(SharedRecord.self, from: Array(line)) {
                 records.append(record)
             } else {
-                otherLines.append(Array(line))
+                unknownLines.append(Array(line))
             }
         }
     }

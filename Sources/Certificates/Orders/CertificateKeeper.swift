@@ -11,13 +11,13 @@ package protocol CertificatePeers: Sendable {
     /// Broadcasts the digest of this node's records.
     func announceCertificates(_ digest: UInt64)
     /// Requests records from a member; returns nil if it does not respond.
-    func askForCertificates(of name: String, _ question: [UInt8]) async -> [UInt8]?
+    func requestCertificates(of name: String, _ request: [UInt8]) async -> [UInt8]?
 }
 
 /// Receives the certificate status that affects a node's readiness.
 package protocol CertificateReadiness: Sendable {
     /// Called once the node has fetched the cluster's certificates.
-    func certificatesKnown()
+    func certificatesSynchronized()
     /// Reports the names without a certificate (nil if ACME is unused) and the names whose last order failed.
     func certificatesPending(_ names: [String]?, failing: [String])
 }
@@ -27,7 +27,7 @@ package protocol CertificateReadiness: Sendable {
 /// Confined to the cluster's event loop, except for methods documented as thread-safe.
 package final class CertificateManager: @unchecked Sendable {
     /// The delay before retrying a failed write to disk.
-    private static let writingPause = TimeAmount.seconds(10)
+    private static let writeRetryDelay = TimeAmount.seconds(10)
 
     let eventLoop: any EventLoop
     let logger: Logger
@@ -41,26 +41,26 @@ package final class CertificateManager: @unchecked Sendable {
     private var machine: CertificateStateMachine
     /// Nil unless private keys are shared with a cluster.
     private var peers: (any CertificatePeers)?
-    private var alarm: Scheduled<Void>?
-    private let over = NIOLockedValueBox(false)
-    private var isOver: Bool { self.over.withLockedValue { $0 } }
+    private var wakeTimer: Scheduled<Void>?
+    private let stopped = NIOLockedValueBox(false)
+    private var isStopped: Bool { self.stopped.withLockedValue { $0 } }
 
     /// The configured ACME server, if any.
-    private var access: ACMEServerContext?
+    private var acmeServer: ACMEServerContext?
 
     /// Lines of the file that only a later release understands.
-    private var otherLines: [[UInt8]] = []
-    private var isGuarded = false
+    private var unknownLines: [[UInt8]] = []
+    private var isWriteProtected = false
     private var unwritten: [SharedRecord]?
     private var isWriting = false
     /// The last write error, kept so that it is logged only once.
-    private var writingTrouble: String?
+    private var lastWriteError: String?
     private var unpublished: CertificateStateMachine.Published?
     private var isPublishing = false
     /// Callers waiting for pending updates to be published.
     private var publishWaiters: [EventLoopPromise<Void>] = []
     /// Orders waiting for their challenge responses to reach all members.
-    private var agreements: [CertificateJob: EventLoopPromise<Void>] = [:]
+    private var replicationWaiters: [CertificateJob: EventLoopPromise<Void>] = [:]
     private var tasks: [CertificateJob: Task<Void, Never>] = [:]
 
     /// Creates a manager without starting it.
@@ -70,7 +70,7 @@ package final class CertificateManager: @unchecked Sendable {
     package init(
         name: String,
         isShared: Bool,
-        folder: String,
+        directory: String,
         issued: IssuedCertificates,
         listeners: @escaping @Sendable () -> [(name: String, tls: ListenerTLS)],
         readiness: any CertificateReadiness,
@@ -80,7 +80,7 @@ package final class CertificateManager: @unchecked Sendable {
     ) {
         self.isShared = isShared
         self.machine = CertificateStateMachine(own: name, isShared: isShared)
-        self.file = CertificateStateFile(in: folder, nodeName: name)
+        self.file = CertificateStateFile(in: directory, nodeName: name)
         self.issued = issued
         self.listeners = listeners
         self.readiness = readiness
@@ -119,21 +119,21 @@ package final class CertificateManager: @unchecked Sendable {
     package func renew(_ name: String) async -> Bool {
         let known = await self.statuses().map(\.name)
         guard known.contains(where: { $0 == name || CertificateJob.names(of: $0).contains(name) }) else { return false }
-        self.report(.requested(name))
+        self.report(.renewalRequested(name))
         return true
     }
 
     private func feed(_ event: CertificateStateMachine.Event) {
-        guard !self.isOver else { return }
+        guard !self.isStopped else { return }
         self.perform(self.machine.step(self.moment, event))
     }
 
     /// Responds to another member's request for records; must run on the event loop.
-    package func answer(_ question: [UInt8], of member: String) -> [UInt8] {
-        let (answer, effects) = self.machine.answer(self.moment, question, from: member)
+    package func respond(_ request: [UInt8], of member: String) -> [UInt8] {
+        let (response, effects) = self.machine.respond(self.moment, request, from: member)
         // Defer the effects to avoid reentering the cluster code that made this call.
         self.eventLoop.execute { self.perform(effects) }
-        return answer
+        return response
     }
 
     /// Enables sharing with the cluster if private keys are safe in transit; call this before the cluster starts.
@@ -146,45 +146,45 @@ package final class CertificateManager: @unchecked Sendable {
     package func restore(_ section: ACMESettings?) async {
         let file = self.file
         let found = (try? await NIOThreadPool.singleton.runIfActive { file.read() }) ?? CertificateStateFile.LoadResult()
-        if let trouble = found.trouble {
-            self.logger.error("cannot load stored certificates", metadata: ["reason": "\(trouble)"])
+        if let errorMessage = found.errorMessage {
+            self.logger.error("cannot load stored certificates", metadata: ["reason": "\(errorMessage)"])
         }
         self.eventLoop.execute {
-            self.otherLines = found.text.otherLines
-            self.isGuarded = found.isGuarded
-            self.feed(.kept(found.text.records))
+            self.unknownLines = found.text.unknownLines
+            self.isWriteProtected = found.isWriteProtected
+            self.feed(.restored(found.text.records))
         }
-        await self.want(section)
+        await self.configure(section)
         if !self.isShared { self.joined() }
         try? await self.eventLoop.flatSubmit { self.whenPublished() }.get()
     }
 
     /// Applies the configuration in force, and the names that its listeners need certificates for.
-    package func want(_ section: ACMESettings?) async {
+    package func configure(_ section: ACMESettings?) async {
         await self.updateListeners()
         let names = Set(self.listeners().flatMap(\.tls.automaticNames)).sorted()
-        let present = (try? await self.eventLoop.submit { self.access }.get()) ?? nil
-        var access: ACMEServerContext?
+        let present = (try? await self.eventLoop.submit { self.acmeServer }.get()) ?? nil
+        var acmeServer: ACMEServerContext?
         if let section {
-            access = await ACMEServerContext.find(section, after: present, on: self.eventLoop) ?? present
+            acmeServer = await ACMEServerContext.find(section, after: present, on: self.eventLoop) ?? present
         }
-        if let trouble = access?.trouble, trouble != present?.trouble {
-            self.logger.error("cannot order certificates", metadata: ["reason": "\(trouble)"])
+        if let errorMessage = acmeServer?.errorMessage, errorMessage != present?.errorMessage {
+            self.logger.error("cannot order certificates", metadata: ["reason": "\(errorMessage)"])
         }
-        try? await self.eventLoop.submit { [access] in
-            self.access = access
+        try? await self.eventLoop.submit { [acmeServer] in
+            self.acmeServer = acmeServer
             // Restart running orders so that they use the new settings.
-            if access?.settings.mark != present?.settings.mark { for task in self.tasks.values { task.cancel() } }
-            let wish = access.map { access in
+            if acmeServer?.settings.fingerprint != present?.settings.fingerprint { for task in self.tasks.values { task.cancel() } }
+            let desired = acmeServer.map { acmeServer in
                 CertificateStateMachine.DesiredState(
-                    authority: access.settings.section.authority.url,
+                    authority: acmeServer.settings.section.acmeServer.url,
                     names: names,
-                    settings: access.settings.mark(for: names),
-                    email: access.settings.section.email,
-                    challenges: ACMEOrderMachine.ChallengeType.ways(of: access.settings.section)
+                    settings: acmeServer.settings.fingerprint(for: names),
+                    email: acmeServer.settings.section.email,
+                    challenges: ACMEOrderMachine.ChallengeType.allowed(of: acmeServer.settings.section)
                 )
             }
-            if wish != self.machine.wished { self.feed(.wanted(wish)) }
+            if desired != self.machine.desiredState { self.feed(.configured(desired)) }
             self.readiness.certificatesPending(self.machine.pendingNames, failing: self.machine.failingNames)
         }.get()
     }
@@ -195,13 +195,13 @@ package final class CertificateManager: @unchecked Sendable {
     }
 
     /// Cancels all orders, which another member then resumes.
-    package func end() async {
+    package func stop() async {
         try? await self.eventLoop.flatSubmit {
-            self.over.withLockedValue { $0 = true }
-            self.alarm?.cancel()
+            self.stopped.withLockedValue { $0 = true }
+            self.wakeTimer?.cancel()
             for task in self.tasks.values { task.cancel() }
-            for promise in self.agreements.values { promise.succeed() }
-            self.agreements = [:]
+            for promise in self.replicationWaiters.values { promise.succeed() }
+            self.replicationWaiters = [:]
             return self.whenPublished()
         }.get()
     }
@@ -210,18 +210,18 @@ package final class CertificateManager: @unchecked Sendable {
 
     private func perform(_ effects: [CertificateStateMachine.Effect]) {
         var agreed: [CertificateJob] = []
-        for effect in effects where !self.isOver {
+        for effect in effects where !self.isStopped {
             switch effect {
             case .wake(let time): self.wake(at: time)
             case .announce(let digest): self.peers?.announceCertificates(digest)
             case .pull(let member, let hashes): self.pull(from: member, hashes)
-            case .keep(let records): self.keep(records)
+            case .persist(let records): self.persist(records)
             case .begin(let assignment): self.begin(assignment)
-            case .agreed(let job): agreed.append(job)
-            case .ask(let job, let certificate): self.ask(about: certificate, job)
+            case .replicated(let job): agreed.append(job)
+            case .fetchRenewalInfo(let job, let certificate): self.fetchRenewalInfo(about: certificate, job)
             case .publish(let published): self.publish(published)
-            case .synchronized: self.readiness.certificatesKnown()
-            case .clockDiffers(let seconds):
+            case .synchronized: self.readiness.certificatesSynchronized()
+            case .clockSkew(let seconds):
                 self.logger.warning(
                     "clock skew detected; using the ACME server's time for certificates",
                     metadata: ["seconds": "\(seconds)"]
@@ -230,45 +230,45 @@ package final class CertificateManager: @unchecked Sendable {
         }
         // This node must serve the challenge responses too before validation starts.
         for job in agreed {
-            self.whenPublished().whenComplete { _ in self.agreements.removeValue(forKey: job)?.succeed() }
+            self.whenPublished().whenComplete { _ in self.replicationWaiters.removeValue(forKey: job)?.succeed() }
         }
     }
 
     private func wake(at time: Duration) {
-        self.alarm?.cancel()
+        self.wakeTimer?.cancel()
         let deadline = NIODeadline.uptimeNanoseconds(0) + TimeAmount(time)
-        self.alarm = self.eventLoop.scheduleTask(deadline: deadline) { self.feed(.timer) }
+        self.wakeTimer = self.eventLoop.scheduleTask(deadline: deadline) { self.feed(.timer) }
     }
 
     private func pull(from member: String, _ hashes: [UInt64]) {
         guard let peers = self.peers else { return self.report(.pulled(nil, from: member)) }
         Task {
-            let answer = await peers.askForCertificates(of: member, RecordExchange.question(having: hashes))
-            self.report(.pulled(answer.flatMap { RecordExchange.records(of: $0) }, from: member))
+            let response = await peers.requestCertificates(of: member, RecordExchange.encodeRequest(having: hashes))
+            self.report(.pulled(response.flatMap { RecordExchange.records(of: $0) }, from: member))
         }
     }
 
-    private func keep(_ records: [SharedRecord]) {
+    private func persist(_ records: [SharedRecord]) {
         self.unwritten = records
-        guard !self.isWriting, !self.isGuarded else { return }
+        guard !self.isWriting, !self.isWriteProtected else { return }
         self.isWriting = true
         self.unwritten = nil
-        let (file, text) = (self.file, CertificateFileContents(records: records, otherLines: self.otherLines))
+        let (file, text) = (self.file, CertificateFileContents(records: records, unknownLines: self.unknownLines))
         NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop) { file.write(text) }.whenComplete { result in
             self.isWriting = false
-            guard case .success(let trouble?) = result else {
-                self.writingTrouble = nil
-                if let records = self.unwritten { self.keep(records) }
+            guard case .success(let errorMessage?) = result else {
+                self.lastWriteError = nil
+                if let records = self.unwritten { self.persist(records) }
                 return
             }
-            if trouble != self.writingTrouble {
-                self.logger.error("cannot save certificates to disk", metadata: ["reason": "\(trouble)"])
+            if errorMessage != self.lastWriteError {
+                self.logger.error("cannot save certificates to disk", metadata: ["reason": "\(errorMessage)"])
             }
-            self.writingTrouble = trouble
+            self.lastWriteError = errorMessage
             // Retry, since disk space may become available.
             self.unwritten = self.unwritten ?? records
-            self.eventLoop.assumeIsolated().scheduleTask(in: Self.writingPause) {
-                if let records = self.unwritten, !self.isOver { self.keep(records) }
+            self.eventLoop.assumeIsolated().scheduleTask(in: Self.writeRetryDelay) {
+                if let records = self.unwritten, !self.isStopped { self.persist(records) }
             }
         }
     }
@@ -278,12 +278,12 @@ package final class CertificateManager: @unchecked Sendable {
         guard !self.isPublishing else { return }
         self.isPublishing = true
         Task {
-            while let next = await self.takeUnpublished() { await self.use(next) }
+            while let next = await self.takeUnpublished() { await self.install(next) }
         }
     }
 
     /// Installs new certificates and challenge responses without affecting open connections.
-    private func use(_ published: CertificateStateMachine.Published) async {
+    private func install(_ published: CertificateStateMachine.Published) async {
         let (issued, logger) = (self.issued, self.logger)
         // Parsing and matching many keys is too slow for the event loop.
         _ = try? await NIOThreadPool.singleton.runIfActive {
@@ -296,14 +296,14 @@ package final class CertificateManager: @unchecked Sendable {
 
     /// Reloads listeners with outdated certificates, including those that a reload created during an update.
     private func updateListeners() async {
-        let (behind, logger) = (self.listeners().filter(\.tls.isBehind), self.logger)
+        let (behind, logger) = (self.listeners().filter(\.tls.isOutdated), self.logger)
         guard !behind.isEmpty else { return }
         _ = try? await NIOThreadPool.singleton.runIfActive {
             for (name, tls) in behind {
                 do {
                     try tls.load()
                 } catch {
-                    tls.passOver()
+                    tls.skipUpdate()
                     let metadata: Logger.Metadata = ["listener": "\(name)", "reason": "\(error)"]
                     logger.error("cannot load new certificates; keeping the previous ones", metadata: metadata)
                 }
@@ -337,37 +337,37 @@ package final class CertificateManager: @unchecked Sendable {
 
     private func begin(_ assignment: CertificateStateMachine.Assignment) {
         let job = assignment.job
-        guard let access = self.access else { return self.report(.ended(job, .dropped)) }
+        guard let acmeServer = self.acmeServer else { return self.report(.ended(job, .dropped)) }
         let client: HTTPClient
-        switch access.client {
+        switch acmeServer.client {
         case .success(let made): client = made
         case .failure(let failure): return self.report(.ended(job, .failed(failure)))
         }
         let order = CertificateOrder(
             assignment: assignment,
-            section: access.settings.section,
+            section: acmeServer.settings.section,
             client: client,
-            keeper: self
+            manager: self
         )
         self.tasks[job] = Task {
             let outcome = await order.run()
             // The event loop may already have shut down.
-            guard !self.isOver else { return }
+            guard !self.isStopped else { return }
             order.log(outcome)
             self.eventLoop.execute {
                 self.tasks[job] = nil
-                self.agreements[job] = nil
+                self.replicationWaiters[job] = nil
                 self.feed(.ended(job, outcome))
             }
         }
     }
 
     /// Sends challenge responses to all members and returns once they have them.
-    func agree(on progress: CertificateStateMachine.Progress, of job: CertificateJob) async {
+    func replicate(on progress: CertificateStateMachine.Progress, of job: CertificateJob) async {
         try? await self.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
-            guard !self.isOver else { return self.eventLoop.makeSucceededVoidFuture() }
+            guard !self.isStopped else { return self.eventLoop.makeSucceededVoidFuture() }
             let promise = self.eventLoop.makePromise(of: Void.self)
-            self.agreements[job] = promise
+            self.replicationWaiters[job] = promise
             self.feed(.progress(job, progress))
             return promise.futureResult
         }.get()
@@ -382,13 +382,13 @@ package final class CertificateManager: @unchecked Sendable {
         return isDue ?? false
     }
 
-    private func ask(about certificate: IssuedCertificate, _ job: CertificateJob) {
-        guard case .success(let client)? = self.access?.client else { return }
+    private func fetchRenewalInfo(about certificate: IssuedCertificate, _ job: CertificateJob) {
+        guard case .success(let client)? = self.acmeServer?.client else { return }
         Task {
             let inquiry = ACMEClient(client: client)
             let (window, time, pause) = await inquiry.renewalWindow(of: certificate, directory: job.authority)
             if let time { self.report(.clock(time)) }
-            self.report(.advised(job, window, again: pause))
+            self.report(.renewalInfoReceived(job, window, again: pause))
         }
     }
 }

@@ -1,14 +1,14 @@
 extension CertificateStateMachine {
     mutating func handle(_ event: Event) {
         switch event {
-        case .kept(let records):
+        case .restored(let records):
             for record in records { _ = apply(record) }
-        case .wanted(let wish):
-            if wish != self.wish { (isUnpublished, sharers) = (true, nil) }
-            if wish?.email != self.wish?.email { isEmailNews = true }
-            let before = self.wish?.settings
-            self.wish = wish
-            if let before, let settings = wish?.settings, before != settings { returned(to: settings) }
+        case .configured(let desired):
+            if desired != self.desired { (needsPublishing, jobsByDomain) = (true, nil) }
+            if desired?.email != self.desired?.email { needsContactUpdate = true }
+            let before = self.desired?.settings
+            self.desired = desired
+            if let before, let settings = desired?.settings, before != settings { clearBackoff(to: settings) }
         case .members(let members, let own):
             self.own = own
             apply(members)
@@ -16,7 +16,7 @@ extension CertificateStateMachine {
             guard !isJoined else { return }
             isJoined = true
             joinedAt = now
-            if others.isEmpty { synchronized() } else { pullFromAll() }
+            if otherMembers.isEmpty { synchronized() } else { pullFromAll() }
         case .announced(let digest, let member): compare(digest, of: member)
         case .pulled(let records, let member): receive(records, from: member)
         case .timer: break
@@ -26,8 +26,8 @@ extension CertificateStateMachine {
         case .account(let account, let authority):
             // Another member may have replaced a closed account meanwhile.
             if accounts[authority]?.key == account.key { write(account, at: authority) }
-        case .advised(let job, let advice, let pause): apply(advice, about: job, again: pause)
-        case .requested(let name): request(name)
+        case .renewalInfoReceived(let job, let advice, let pause): apply(advice, about: job, again: pause)
+        case .renewalRequested(let name): request(name)
         }
     }
 
@@ -38,24 +38,24 @@ extension CertificateStateMachine {
         guard abs(new - clockOffset) > Self.clockTolerance || new == 0 && clockOffset != 0 else { return }
         wall += new - clockOffset
         clockOffset = new
-        effects.append(.clockDiffers(new))
+        effects.append(.clockSkew(new))
     }
 
     private mutating func apply(_ progress: Progress, of job: CertificateJob) {
-        guard underWay[job] != nil else { return }
+        guard runningJobs[job] != nil else { return }
         let own = own
-        change(job) { course in
-            course.owner = own
-            course.key = progress.key
-            course.order = progress.order
-            course.answers = progress.answers.isEmpty ? nil : progress.answers
+        change(job) { orderState in
+            orderState.owner = own
+            orderState.key = progress.key
+            orderState.order = progress.order
+            orderState.keyAuthorizations = progress.keyAuthorizations.isEmpty ? nil : progress.keyAuthorizations
         }
-        if !progress.answers.isEmpty { agreements[job] = now }
+        if !progress.keyAuthorizations.isEmpty { pendingReplications[job] = now }
     }
 
     private mutating func end(_ job: CertificateJob, _ outcome: Outcome) {
-        let settings = underWay.removeValue(forKey: job) ?? ""
-        agreements[job] = nil
+        let settings = runningJobs.removeValue(forKey: job) ?? ""
+        pendingReplications[job] = nil
         waiting[job] = nil
         switch outcome {
         case .account(let account):
@@ -64,23 +64,23 @@ extension CertificateStateMachine {
         case .issued(let certificate):
             write(certificate, about: job.certificateSubject, rank: UInt64(max(0, certificate.notAfter)))
             change(job) { $0 = ACMEOrderState() }
-            askAt[job] = now
+            renewalInfoDueAt[job] = now
         case .failed(let failure):
-            let (wall, certificate) = (wall, inUse(for: job))
+            let (wall, certificate) = (wall, certificateInUse(for: job))
             if let url = failure.closedAccount, accounts[job.authority]?.url == url {
                 write(SharedAccount.closed, about: SharedAccount.subject(job.authority))
             }
-            change(job) { course in
-                course.owner = nil
-                course.answers = nil
-                course.failures += 1
-                let isOrderOver = !failure.isTemporary || course.failures.isMultiple(of: Self.failuresPerOrder)
-                if isOrderOver { (course.order, course.key) = (nil, nil) }
-                course.error = failure.text
+            change(job) { orderState in
+                orderState.owner = nil
+                orderState.keyAuthorizations = nil
+                orderState.failures += 1
+                let isOrderOver = !failure.isTemporary || orderState.failures.isMultiple(of: Self.failuresPerOrder)
+                if isOrderOver { (orderState.order, orderState.key) = (nil, nil) }
+                orderState.error = failure.text
                 let asked = failure.retryAfter.map { Int($0.components.seconds) + 1 } ?? 0
-                let pause = Self.pause(after: course.failures, with: certificate, at: wall)
-                course.retryAt = wall + max(failure.isTemporary ? min(pause, Self.temporaryPauseMax) : pause, asked)
-                course.tried = (course.tried ?? []).filter { $0 != settings }.suffix(Self.triedMax - 1) + [settings]
+                let pause = Self.retryDelay(after: orderState.failures, with: certificate, at: wall)
+                orderState.retryAt = wall + max(failure.isTemporary ? min(pause, Self.temporaryBackoffMax) : pause, asked)
+                orderState.failedSettings = (orderState.failedSettings ?? []).filter { $0 != settings }.suffix(Self.triedSettingsMax - 1) + [settings]
             }
         case .dropped:
             change(job) { $0.owner = nil }
@@ -91,7 +91,7 @@ extension CertificateStateMachine {
     ///
     /// This stays within public CAs' hourly failure limits. The cap shrinks as the current certificate nears expiry,
     /// and grows again afterwards.
-    static func pause(after failures: Int, with certificate: IssuedCertificate?, at time: Int) -> Int {
+    static func retryDelay(after failures: Int, with certificate: IssuedCertificate?, at time: Int) -> Int {
         let pause = min(43_200, 60 << (2 * min(max(0, failures - 1), 5)))
         guard let certificate else { return pause }
         // CAs with short-lived certificates expect more frequent requests.
@@ -102,7 +102,7 @@ extension CertificateStateMachine {
     /// Returns the certificate that a job must renew.
     ///
     /// For an account job, that is the one that expires first.
-    private func inUse(for job: CertificateJob) -> IssuedCertificate? {
+    private func certificateInUse(for job: CertificateJob) -> IssuedCertificate? {
         job.isAccount
             ? published?.certificates.values.min { $0.notAfter < $1.notAfter } : published?.certificates[job.name]
     }
@@ -110,31 +110,31 @@ extension CertificateStateMachine {
     /// Clears the backoff that `settings` caused earlier, when the configuration changes back to them.
     ///
     /// The backoff remains if they caused the latest failure, as happens when members are reconfigured one by one.
-    private mutating func returned(to settings: String) {
-        for (job, course) in courses where course.tried?.dropLast().contains(settings) ?? false {
-            change(job) { $0.tried?.removeAll { $0 == settings } }
+    private mutating func clearBackoff(to settings: String) {
+        for (job, orderState) in orderStates where orderState.failedSettings?.dropLast().contains(settings) ?? false {
+            change(job) { $0.failedSettings?.removeAll { $0 == settings } }
         }
     }
 
     private mutating func apply(_ advice: RenewalWindow?, about job: CertificateJob, again pause: Duration) {
-        askAt[job] = now + min(max(pause, .seconds(60)), .seconds(86_400))
+        renewalInfoDueAt[job] = now + min(max(pause, .seconds(60)), .seconds(86_400))
         guard let window = advice?.window, let certificate = certificates[job] else { return }
         let length = UInt64(window.upperBound - window.lowerBound) + 1
-        let moment = window.lowerBound + Int(StableHash.number(job.name, certificate.notAfter) % length)
-        if courses[job]?.renewAt != moment { change(job) { $0.renewAt = moment } }
+        let moment = window.lowerBound + Int(StableHash.hash(job.name, certificate.notAfter) % length)
+        if orderStates[job]?.renewAt != moment { change(job) { $0.renewAt = moment } }
     }
 
     private mutating func request(_ name: String) {
-        guard let wish,
-            let name = wish.names.first(where: { $0 == name || CertificateJob.names(of: $0).contains(name) })
+        guard let desired,
+            let name = desired.names.first(where: { $0 == name || CertificateJob.names(of: $0).contains(name) })
         else { return }
-        change(CertificateJob(authority: wish.authority, name: name)) { course in
-            course.isRequested = true
-            course.retryAt = nil
+        change(CertificateJob(authority: desired.authority, name: name)) { orderState in
+            orderState.isRenewalRequested = true
+            orderState.retryAt = nil
         }
         // The reason may be that the account could not be created, so that is tried again too.
-        let account = CertificateJob(authority: wish.authority, name: "")
-        if courses[account]?.retryAt != nil { change(account) { $0.retryAt = nil } }
+        let account = CertificateJob(authority: desired.authority, name: "")
+        if orderStates[account]?.retryAt != nil { change(account) { $0.retryAt = nil } }
     }
 
     // MARK: Records
@@ -146,9 +146,9 @@ extension CertificateStateMachine {
 
     /// Changes the state of a job, for all members.
     mutating func change(_ job: CertificateJob, _ edit: (inout ACMEOrderState) -> Void) {
-        var course = courses[job] ?? ACMEOrderState()
-        edit(&course)
-        write(course, about: job.courseSubject)
+        var orderState = orderStates[job] ?? ACMEOrderState()
+        edit(&orderState)
+        write(orderState, about: job.orderStateSubject)
     }
 
     /// Replaces the record about a subject.
@@ -157,8 +157,8 @@ extension CertificateStateMachine {
         let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
         let record = SharedRecord(subject: subject, generation: generation, rank: rank, text: text)
         guard apply(record) else { return }
-        isUnkept = true
-        if isShared { isUnannounced = true }
+        needsSaving = true
+        if isShared { needsAnnouncement = true }
     }
 
     /// Stores a record and applies its contents, unless the present one about the subject wins.
@@ -166,8 +166,8 @@ extension CertificateStateMachine {
     /// - Returns: Whether the record was stored.
     mutating func apply(_ record: SharedRecord) -> Bool {
         guard store.store(record) else { return false }
-        isUnpublished = true
-        isUnreviewed = true
+        needsPublishing = true
+        needsReview = true
         let parts = record.subject.split(separator: " ", maxSplits: 2, omittingEmptySubsequences: false).map(
             String.init
         )
@@ -178,9 +178,9 @@ extension CertificateStateMachine {
         case "account": accounts[parts[1]] = SharedAccount(record: text)
         case "certificate":
             certificates[job] = IssuedCertificate(record: text)
-            renewals[job] = certificates[job]?.renewal
+            renewals[job] = certificates[job]?.defaultRenewalTime
         case "course":
-            courses[job] = ACMEOrderState(record: text)
+            orderStates[job] = ACMEOrderState(record: text)
             changedAt[job] = now
             holders[job] = nil
         // A kind of record that only later releases know.

@@ -7,34 +7,34 @@ extension CertificateStateMachine {
 
     /// When a job is due, in seconds since 1970; nil when it is not needed, or needs the account first.
     func dueAt(_ job: CertificateJob) -> Int? {
-        guard let wish, wish.authority == job.authority else { return nil }
-        let course = courses[job] ?? ACMEOrderState()
-        if job.isAccount { return accounts[job.authority] == nil && !wish.names.isEmpty ? pauseEnd(course) : nil }
+        guard let desired, desired.authority == job.authority else { return nil }
+        let orderState = orderStates[job] ?? ACMEOrderState()
+        if job.isAccount { return accounts[job.authority] == nil && !desired.names.isEmpty ? backoffEnd(orderState) : nil }
         guard accounts[job.authority] != nil else { return nil }
         var due = 0
-        if let renewal = renewals[job], course.isRequested != true { due = course.renewAt ?? renewal }
-        return max(due, pauseEnd(course))
+        if let renewal = renewals[job], orderState.isRenewalRequested != true { due = orderState.renewAt ?? renewal }
+        return max(due, backoffEnd(orderState))
     }
 
     /// Returns the end of the backoff in Unix seconds.
     ///
     /// It applies only while this node has settings that failed.
-    private func pauseEnd(_ course: ACMEOrderState) -> Int {
-        isUntried(course) ? 0 : course.retryAt ?? 0
+    private func backoffEnd(_ orderState: ACMEOrderState) -> Int {
+        hasUntriedSettings(orderState) ? 0 : orderState.retryAt ?? 0
     }
 
     /// Whether all failed attempts used settings different from this node's.
-    private func isUntried(_ course: ACMEOrderState) -> Bool {
-        guard let tried = course.tried, let wish, tried.count < Self.triedMax else { return false }
-        return !tried.contains(wish.settings)
+    private func hasUntriedSettings(_ orderState: ACMEOrderState) -> Bool {
+        guard let tried = orderState.failedSettings, let desired, tried.count < Self.triedSettingsMax else { return false }
+        return !tried.contains(desired.settings)
     }
 
     /// Checks the jobs if one may be due by now or something has changed.
     ///
     /// Members exchange messages all the time, and most of these change nothing.
     mutating func reviewWhenDue() {
-        if isUnreviewed || reviewAt.map({ $0 <= now }) ?? false {
-            isUnreviewed = false
+        if needsReview || reviewAt.map({ $0 <= now }) ?? false {
+            needsReview = false
             review()
             reviewAt = nextWake
         } else if let reviewAt {
@@ -44,66 +44,66 @@ extension CertificateStateMachine {
 
     /// Checks all jobs and starts those that fall to this node.
     private mutating func review() {
-        guard let wish, isSynchronized else { return }
-        tellEmail(wish)
-        for name in [""] + wish.names {
-            let job = CertificateJob(authority: wish.authority, name: name)
-            guard underWay[job] == nil else { continue }
+        guard let desired, isSynchronized else { return }
+        updateContact(desired)
+        for name in [""] + desired.names {
+            let job = CertificateJob(authority: desired.authority, name: name)
+            guard runningJobs[job] == nil else { continue }
             guard let due = dueAt(job) else {
-                forgetTurn(job)
+                releaseClaim(job)
                 continue
             }
             if due <= wall {
-                consider(job)
+                claimIfFirst(job)
             } else {
-                forgetTurn(job)
+                releaseClaim(job)
                 // Wake at least hourly, since the wall clock may be adjusted.
                 wake(at: now + min(.seconds(due - wall), .seconds(3_600)))
             }
-            if !name.isEmpty { inquire(job) }
+            if !name.isEmpty { pollRenewalInfo(job) }
         }
     }
 
     /// Sends the configured email address to the ACME server, once after each change.
     ///
     /// Sending it whenever it differs would make members with different configurations overwrite each other forever.
-    private mutating func tellEmail(_ wish: DesiredState) {
-        let job = CertificateJob(authority: wish.authority, name: "")
-        guard isEmailNews, let account = accounts[wish.authority], underWay[job] == nil else { return }
-        isEmailNews = false
-        guard account.email != wish.email else { return }
-        underWay[job] = wish.settings
+    private mutating func updateContact(_ desired: DesiredState) {
+        let job = CertificateJob(authority: desired.authority, name: "")
+        guard needsContactUpdate, let account = accounts[desired.authority], runningJobs[job] == nil else { return }
+        needsContactUpdate = false
+        guard account.email != desired.email else { return }
+        runningJobs[job] = desired.settings
         effects.append(.begin(Assignment(job: job, account: account)))
     }
 
-    private mutating func forgetTurn(_ job: CertificateJob) {
+    private mutating func releaseClaim(_ job: CertificateJob) {
         waiting[job] = nil
         guard claims.removeValue(forKey: job) != nil else { return }
         // Another job may be claimed now.
-        isUnreviewed = true
-        if courses[job]?.owner == own { change(job) { $0.owner = nil } }
+        needsReview = true
+        if orderStates[job]?.owner == own { change(job) { $0.owner = nil } }
     }
 
     /// Claims a job that is due when it is this node's turn.
-    private mutating func consider(_ job: CertificateJob) {
-        let course = courses[job] ?? ACMEOrderState()
+    private mutating func claimIfFirst(_ job: CertificateJob) {
+        let orderState = orderStates[job] ?? ACMEOrderState()
         if let claimedAt = claims[job] {
-            guard course.owner == own else {
+            guard orderState.owner == own else {
                 // The claim of another member won.
                 claims[job] = nil
                 waiting[job] = nil
-                isUnreviewed = true
-                return consider(job)
+                needsReview = true
+                return claimIfFirst(job)
             }
-            if isSiblingBusy(job) { return giveWay(job, claimedAt: claimedAt) }
+            if hasDNSConflict(job) { return resolveConflict(job, claimedAt: claimedAt) }
             return beginWhenSettled(job, claimedAt: claimedAt)
         }
-        guard !isSiblingBusy(job) else {
+        guard !hasDNSConflict(job) else {
             waiting[job] = nil
             return
         }
-        if let owner = course.owner, owner != own, others.contains(owner) {
-            let end = (changedAt[job] ?? now) + Self.patience
+        if let owner = orderState.owner, owner != own, otherMembers.contains(owner) {
+            let end = (changedAt[job] ?? now) + Self.abandonTimeout
             if now < end {
                 waiting[job] = nil
                 return wake(at: end)
@@ -111,9 +111,9 @@ extension CertificateStateMachine {
         }
         let since = waiting[job] ?? now
         waiting[job] = since
-        let turn = since + Self.turn * rank(for: job)
+        let turn = since + Self.rankDelay * rank(for: job)
         guard now >= turn else { return wake(at: turn) }
-        guard claims.count + underWay.count < Self.parallelMax else { return }
+        guard claims.count + runningJobs.count < Self.parallelMax else { return }
         let own = own
         change(job) { $0.owner = own }
         claims[job] = now
@@ -123,63 +123,63 @@ extension CertificateStateMachine {
     /// Whether any member is ordering a certificate that uses the same DNS-01 record.
     ///
     /// Hooks may overwrite the record, and CAs may cache it.
-    private mutating func isSiblingBusy(_ job: CertificateJob) -> Bool {
-        guard let wish, wish.challenges == [.dns], !job.isAccount else { return false }
-        return siblings(of: job, wish).contains { sibling in
-            if underWay[sibling] != nil || claims[sibling] != nil { return true }
-            guard let owner = courses[sibling]?.owner, others.contains(owner) else { return false }
-            let end = (changedAt[sibling] ?? now) + Self.patience
+    private mutating func hasDNSConflict(_ job: CertificateJob) -> Bool {
+        guard let desired, desired.challenges == [.dns], !job.isAccount else { return false }
+        return conflictingJobs(of: job, desired).contains { sibling in
+            if runningJobs[sibling] != nil || claims[sibling] != nil { return true }
+            guard let owner = orderStates[sibling]?.owner, otherMembers.contains(owner) else { return false }
+            let end = (changedAt[sibling] ?? now) + Self.abandonTimeout
             if now < end { wake(at: end) }
             return now < end
         }
     }
 
     /// Returns the other jobs that use one of this job's DNS-01 records.
-    private mutating func siblings(of job: CertificateJob, _ wish: DesiredState) -> [CertificateJob] {
-        if sharers == nil {
+    private mutating func conflictingJobs(of job: CertificateJob, _ desired: DesiredState) -> [CertificateJob] {
+        if jobsByDomain == nil {
             var all: [String: [CertificateJob]] = [:]
-            for other in wish.names.map({ CertificateJob(authority: wish.authority, name: $0) }) {
-                for place in other.places { all[place, default: []].append(other) }
+            for other in desired.names.map({ CertificateJob(authority: desired.authority, name: $0) }) {
+                for domain in other.challengeDomains { all[domain, default: []].append(other) }
             }
-            sharers = all
+            jobsByDomain = all
         }
-        return job.places.flatMap { sharers?[$0] ?? [] }.filter { $0 != job }
+        return job.challengeDomains.flatMap { jobsByDomain?[$0] ?? [] }.filter { $0 != job }
     }
 
     /// Resolves claims on two certificates that share a DNS-01 record: the name that sorts last wins.
     ///
     /// The winner yields too if the other claim is not withdrawn, since that order has then started.
-    private mutating func giveWay(_ job: CertificateJob, claimedAt: Duration) {
-        let end = claimedAt + Self.objecting
-        let isLast = wish.map { siblings(of: job, $0).allSatisfy { $0 < job } } ?? true
+    private mutating func resolveConflict(_ job: CertificateJob, claimedAt: Duration) {
+        let end = claimedAt + Self.claimTimeout
+        let isLast = desired.map { conflictingJobs(of: job, $0).allSatisfy { $0 < job } } ?? true
         if isLast, now < end { return wake(at: end) }
-        forgetTurn(job)
+        releaseClaim(job)
     }
 
     /// Returns the number of live members ranked ahead of this node for the job.
     private mutating func rank(for job: CertificateJob) -> Int {
         if let rank = ranks[job] { return rank }
-        let mine = (StableHash.number("\(own) \(job.name)"), own)
-        let rank = others.count { (StableHash.number("\($0) \(job.name)"), $0) < mine }
+        let mine = (StableHash.hash("\(own) \(job.name)"), own)
+        let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < mine }
         ranks[job] = rank
         return rank
     }
 
     /// Starts a claimed job once no competing claim is possible.
     private mutating func beginWhenSettled(_ job: CertificateJob, claimedAt: Duration) {
-        let isAlone = others.isEmpty
-        let end = isAlone ? joinedAt + Self.settling : claimedAt + Self.objecting
-        guard !isShared || !isAlone && isKnown(job) || now >= end else { return wake(at: end) }
+        let isAlone = otherMembers.isEmpty
+        let end = isAlone ? joinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
+        guard !isShared || !isAlone && isReplicated(job) || now >= end else { return wake(at: end) }
         claims[job] = nil
-        underWay[job] = wish?.settings ?? ""
-        let (course, account, before) = (courses[job] ?? ACMEOrderState(), accounts[job.authority], certificates[job])
+        runningJobs[job] = desired?.settings ?? ""
+        let (orderState, account, before) = (orderStates[job] ?? ACMEOrderState(), accounts[job.authority], certificates[job])
         effects.append(
             .begin(
                 Assignment(
                     job: job,
                     account: account,
-                    key: course.key,
-                    order: course.key == nil ? nil : course.order,
+                    key: orderState.key,
+                    order: orderState.key == nil ? nil : orderState.order,
                     challenges: challenges(for: job),
                     replaces: before?.account == account?.url ? before?.identifier : nil
                 )
@@ -192,26 +192,26 @@ extension CertificateStateMachine {
     /// After a failure, attempts alternate between single types, because CAs rate-limit failed validations. A forced
     /// renewal or a settings change enables both again.
     func challenges(for job: CertificateJob) -> [ACMEOrderMachine.ChallengeType] {
-        let last = certificates[job]?.proof
-        let possible = wish?.challenges ?? []
+        let last = certificates[job]?.challengeType
+        let possible = desired?.challenges ?? []
         let sorted = possible.filter { $0.rawValue == last } + possible.filter { $0.rawValue != last }
-        guard let course = courses[job], course.failures > 0, course.retryAt != nil, !isUntried(course) else {
+        guard let orderState = orderStates[job], orderState.failures > 0, orderState.retryAt != nil, !hasUntriedSettings(orderState) else {
             return sorted
         }
-        return [course.failures.isMultiple(of: 2) ? sorted.last : sorted.first].compactMap(\.self)
+        return [orderState.failures.isMultiple(of: 2) ? sorted.last : sorted.first].compactMap(\.self)
     }
 
     /// Polls the ACME server for renewal information if this node ranks first for the job.
-    private mutating func inquire(_ job: CertificateJob) {
+    private mutating func pollRenewalInfo(_ job: CertificateJob) {
         guard renewals[job] != nil else { return }
         // Poll within the first minute, then at the interval that the server specifies.
-        let due = askAt[job] ?? joinedAt + .seconds(10 + Int64(StableHash.number(job.name) % 50))
-        askAt[job] = due
+        let due = renewalInfoDueAt[job] ?? joinedAt + .seconds(10 + Int64(StableHash.hash(job.name) % 50))
+        renewalInfoDueAt[job] = due
         guard now >= due else { return wake(at: due) }
         // The response replaces this time. Otherwise check again in an hour, in case the polling member is gone.
-        askAt[job] = now + .seconds(3_600)
+        renewalInfoDueAt[job] = now + .seconds(3_600)
         wake(at: now + .seconds(3_600))
-        if rank(for: job) == 0, let certificate = certificates[job] { effects.append(.ask(job, certificate)) }
+        if rank(for: job) == 0, let certificate = certificates[job] { effects.append(.fetchRenewalInfo(job, certificate)) }
     }
 }
 
@@ -230,43 +230,43 @@ package struct CertificateStatus: Sendable, Equatable {
     /// Why the last attempt failed.
     package var error: String?
     /// The ACME challenge type, such as `http-01`.
-    package var proof: String
+    package var challengeType: String
 }
 
 extension CertificateStateMachine {
     /// The certificates that the configuration requires.
-    var wished: DesiredState? { wish }
+    var desiredState: DesiredState? { desired }
 
     /// Names that have no certificate yet; nil where none are wanted.
     var pendingNames: [String]? {
-        wish.flatMap { wish in wish.names.isEmpty ? nil : wish.names.filter { published?.certificates[$0] == nil } }
+        desired.flatMap { desired in desired.names.isEmpty ? nil : desired.names.filter { published?.certificates[$0] == nil } }
     }
 
     /// Names whose last order failed.
     var failingNames: [String] {
-        wish.map { wish in
-            wish.names.filter { courses[CertificateJob(authority: wish.authority, name: $0)]?.error != nil }
+        desired.map { desired in
+            desired.names.filter { orderStates[CertificateJob(authority: desired.authority, name: $0)]?.error != nil }
         } ?? []
     }
 
     /// The status of every configured name, in configuration order.
     var statuses: [CertificateStatus] {
-        guard let wish else { return [] }
-        let accountJob = CertificateJob(authority: wish.authority, name: "")
-        let account = courses[accountJob]
-        return wish.names.map { name in
-            let job = CertificateJob(authority: wish.authority, name: name)
-            let (course, certificate) = (courses[job] ?? ACMEOrderState(), published?.certificates[name])
+        guard let desired else { return [] }
+        let accountJob = CertificateJob(authority: desired.authority, name: "")
+        let account = orderStates[accountJob]
+        return desired.names.map { name in
+            let job = CertificateJob(authority: desired.authority, name: name)
+            let (orderState, certificate) = (orderStates[job] ?? ACMEOrderState(), published?.certificates[name])
             let due = dueAt(job) ?? dueAt(accountJob)
             return CertificateStatus(
                 name: name,
                 issuer: certificate?.issuer,
                 notAfter: certificate?.notAfter,
                 nextAt: due.map { max($0, wall) },
-                orderedBy: course.owner,
-                failures: max(course.failures, accounts[wish.authority] == nil ? account?.failures ?? 0 : 0),
-                error: course.error ?? (accounts[wish.authority] == nil ? account?.error : nil),
-                proof: (challenges(for: job).first ?? .http).rawValue
+                orderedBy: orderState.owner,
+                failures: max(orderState.failures, accounts[desired.authority] == nil ? account?.failures ?? 0 : 0),
+                error: orderState.error ?? (accounts[desired.authority] == nil ? account?.error : nil),
+                challengeType: (challenges(for: job).first ?? .http).rawValue
             )
         }
     }

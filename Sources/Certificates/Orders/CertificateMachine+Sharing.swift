@@ -1,39 +1,39 @@
 /// Replicates records between members.
 extension CertificateStateMachine {
     mutating func apply(_ members: [String]) {
-        let known = Set(others)
-        others = members.filter { $0 != own }.sorted()
+        let known = Set(otherMembers)
+        otherMembers = members.filter { $0 != own }.sorted()
         ranks = [:]
-        for member in known.subtracting(others) {
+        for member in known.subtracting(otherMembers) {
             pulling.remove(member)
             pullingAgain.remove(member)
         }
         if isJoined, pulling.isEmpty { synchronized() }
-        let new = others.filter { !known.contains($0) }
+        let new = otherMembers.filter { !known.contains($0) }
         guard !new.isEmpty else { return }
         // After a partition each side may have records that the other one lacks.
         for member in new { pull(from: member) }
-        if isShared, !store.records.isEmpty { isUnannounced = true }
+        if isShared, !store.records.isEmpty { needsAnnouncement = true }
     }
 
     mutating func pullFromAll() {
-        for member in others { pull(from: member) }
+        for member in otherMembers { pull(from: member) }
     }
 
     /// Compares another member's record digest with the local one, and pulls if they differ.
     mutating func compare(_ digest: UInt64, of member: String) {
-        guard others.contains(member) else { return }
+        guard otherMembers.contains(member) else { return }
         guard digest == store.digest else { return pull(from: member) }
-        note(member, having: nil)
+        recordHolder(member, having: nil)
         // The member may be waiting to hear that this node has the same records.
-        if announcedDigest != digest { isUnannounced = true }
+        if announcedDigest != digest { needsAnnouncement = true }
     }
 
     /// Notes that a member has the records with these hashes; nil stands for all records of this node.
-    mutating func note(_ member: String, having hashes: Set<UInt64>?) {
-        for job in Set(claims.keys).union(agreements.keys) {
-            guard let hash = store.hash(of: job.courseSubject), hashes?.contains(hash) ?? true else { continue }
-            if holders[job, default: []].insert(member).inserted { isUnreviewed = true }
+    mutating func recordHolder(_ member: String, having hashes: Set<UInt64>?) {
+        for job in Set(claims.keys).union(pendingReplications.keys) {
+            guard let hash = store.hash(of: job.orderStateSubject), hashes?.contains(hash) ?? true else { continue }
+            if holders[job, default: []].insert(member).inserted { needsReview = true }
         }
     }
 
@@ -49,7 +49,7 @@ extension CertificateStateMachine {
         guard pulling.remove(member) != nil else { return }
         var isNew = false
         for record in records ?? [] where apply(record) { isNew = true }
-        if isNew { isUnkept = true }
+        if isNew { needsSaving = true }
         if pullingAgain.remove(member) != nil || isNew {
             // Responses are size-limited, so there may be more. The next request also acknowledges these records.
             pull(from: member)
@@ -62,23 +62,23 @@ extension CertificateStateMachine {
     mutating func synchronized() {
         guard !isSynchronized else { return }
         isSynchronized = true
-        isUnreviewed = true
+        needsReview = true
         effects.append(.synchronized)
     }
 
     /// Whether all other members have this node's record of the job's state, so that none can have claimed the job itself.
-    func isKnown(_ job: CertificateJob) -> Bool {
+    func isReplicated(_ job: CertificateJob) -> Bool {
         let holders = holders[job] ?? []
-        return others.allSatisfy { holders.contains($0) }
+        return otherMembers.allSatisfy { holders.contains($0) }
     }
 
     /// Resumes the jobs whose challenge responses have reached all members.
-    mutating func settleAgreements() {
-        for (job, since) in agreements.sorted(by: { $0.key < $1.key }) {
-            let end = since + Self.agreeing
-            if isKnown(job) || now >= end {
-                agreements[job] = nil
-                effects.append(.agreed(job))
+    mutating func completeReplications() {
+        for (job, since) in pendingReplications.sorted(by: { $0.key < $1.key }) {
+            let end = since + Self.replicationTimeout
+            if isReplicated(job) || now >= end {
+                pendingReplications[job] = nil
+                effects.append(.replicated(job))
             } else {
                 wake(at: end)
             }

@@ -30,9 +30,9 @@ struct CertificateStateMachine: Sendable {
 
     enum Event: Sendable {
         /// These records were read from disk.
-        case kept([SharedRecord])
+        case restored([SharedRecord])
         /// The configuration changed; nil disables ACME.
-        case wanted(DesiredState?)
+        case configured(DesiredState?)
         /// These other members are alive and share records; `own` is the name by which they know this node.
         case members([String], own: String)
         /// The node has joined the cluster or found no other member.
@@ -51,9 +51,9 @@ struct CertificateStateMachine: Sendable {
         /// The account's URL or registered email address changed.
         case account(SharedAccount, authority: String)
         /// The result of ``Effect/fetchRenewalInfo(_:_:)``: the renewal window, if any, and when to poll again.
-        case advised(CertificateJob, RenewalWindow?, again: Duration)
+        case renewalInfoReceived(CertificateJob, RenewalWindow?, again: Duration)
         /// An operator asks for a new certificate for a name.
-        case requested(String)
+        case renewalRequested(String)
     }
 
     /// The state of a running order.
@@ -63,7 +63,7 @@ struct CertificateStateMachine: Sendable {
         /// The order's URL; nil before it is placed.
         var order: String?
         /// The key authorizations by challenge token.
-        var answers: [String: String] = [:]
+        var keyAuthorizations: [String: String] = [:]
     }
 
     /// The result of a job.
@@ -102,19 +102,19 @@ struct CertificateStateMachine: Sendable {
         /// Request the records whose hashes are not listed from a member.
         case pull(from: String, having: [UInt64])
         /// Replace the records on disk with these.
-        case keep([SharedRecord])
+        case persist([SharedRecord])
         /// Run this job, and report ``Event/progress(_:_:)`` and ``Event/ended(_:_:)``.
         case begin(Assignment)
         /// Validation may start: the other members have this job's challenge responses, or the wait timed out.
-        case agreed(CertificateJob)
+        case replicated(CertificateJob)
         /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:again:)``.
-        case ask(CertificateJob, IssuedCertificate)
+        case fetchRenewalInfo(CertificateJob, IssuedCertificate)
         /// Install these certificates and challenge responses.
         case publish(Published)
         /// This node has the cluster's records.
         case synchronized
         /// The ACME server's clock differs from the local one by this many seconds.
-        case clockDiffers(Int)
+        case clockSkew(Int)
     }
 
     /// The certificates and challenge responses that listeners serve.
@@ -122,7 +122,7 @@ struct CertificateStateMachine: Sendable {
         /// Certificates by the names that they were ordered for.
         var certificates: [String: IssuedCertificate] = [:]
         /// The key authorizations by challenge token.
-        var answers: [String: String] = [:]
+        var keyAuthorizations: [String: String] = [:]
         /// The account key's thumbprint, used to respond to unknown tokens; nil without an account.
         var thumbprint: String?
     }
@@ -130,15 +130,15 @@ struct CertificateStateMachine: Sendable {
     /// The maximum number of concurrent jobs per node.
     static let parallelMax = 8
     /// How long a lone node waits before its first order, so that nodes starting together can find each other.
-    static let settling = Duration.seconds(3)
+    static let startupDelay = Duration.seconds(3)
     /// How long a claim waits for members that do not confirm it: one that takes longer is most likely gone.
-    static let objecting = Duration.seconds(10)
+    static let claimTimeout = Duration.seconds(10)
     /// How long each member has to claim a job before the next in rank may.
-    static let turn = Duration.seconds(10)
+    static let rankDelay = Duration.seconds(10)
     /// After this long without progress a job counts as abandoned, even if its member is alive.
-    static let patience = Duration.seconds(900)
+    static let abandonTimeout = Duration.seconds(900)
     /// The longest interval between progress reports of a waiting job.
-    static let reporting = Duration.seconds(300)
+    static let progressInterval = Duration.seconds(300)
     /// The number of failed attempts after which an order is replaced.
     ///
     /// Some orders take a day, and some never finish.
@@ -146,13 +146,13 @@ struct CertificateStateMachine: Sendable {
     /// The number of distinct failed settings after which backoff applies to all.
     ///
     /// Each member may have different settings.
-    static let triedMax = 32
+    static let triedSettingsMax = 32
     /// The maximum backoff in seconds after a temporary failure.
-    static let temporaryPauseMax = 3_600
+    static let temporaryBackoffMax = 3_600
     /// How long validation is delayed for members that do not acknowledge the challenge responses.
-    static let agreeing = Duration.seconds(2)
+    static let replicationTimeout = Duration.seconds(2)
     /// The minimum interval between digest announcements.
-    static let announcingPause = Duration.milliseconds(50)
+    static let announceInterval = Duration.milliseconds(50)
     /// The clock skew, in seconds, above which the ACME server's time is used.
     static let clockTolerance = 300
 
@@ -167,15 +167,15 @@ struct CertificateStateMachine: Sendable {
     /// The decoded account records, by ACME directory URL.
     var accounts: [String: SharedAccount] = [:]
     var certificates: [CertificateJob: IssuedCertificate] = [:]
-    var courses: [CertificateJob: ACMEOrderState] = [:]
+    var orderStates: [CertificateJob: ACMEOrderState] = [:]
     /// Each certificate's default renewal time, used if the CA suggests none.
     var renewals: [CertificateJob: Int] = [:]
-    var wish: DesiredState?
+    var desired: DesiredState?
     /// A cache of the jobs that use each domain's DNS-01 record.
-    var sharers: [String: [CertificateJob]]?
+    var jobsByDomain: [String: [CertificateJob]]?
     /// Whether the registered email address may differ from the configured one.
-    var isEmailNews = false
-    var others: [String] = []
+    var needsContactUpdate = false
+    var otherMembers: [String] = []
     /// A cache of this node's rank for each job.
     var ranks: [CertificateJob: Int] = [:]
     var isJoined = false
@@ -191,22 +191,22 @@ struct CertificateStateMachine: Sendable {
     /// Jobs that this node has claimed and not begun, with the time of the claim.
     var claims: [CertificateJob: Duration] = [:]
     /// The running jobs and the settings hash that each started with.
-    var underWay: [CertificateJob: String] = [:]
+    var runningJobs: [CertificateJob: String] = [:]
     /// When each job started replicating its challenge responses.
-    var agreements: [CertificateJob: Duration] = [:]
+    var pendingReplications: [CertificateJob: Duration] = [:]
     /// When the state of a job changed last.
     var changedAt: [CertificateJob: Duration] = [:]
     /// When to poll each certificate's renewal information next.
-    var askAt: [CertificateJob: Duration] = [:]
+    var renewalInfoDueAt: [CertificateJob: Duration] = [:]
     /// Whether anything that affects job scheduling has changed since the last review.
-    var isUnreviewed = true
+    var needsReview = true
     /// When the next review is due if nothing changes before.
     var reviewAt: Duration?
-    var isUnannounced = false
+    var needsAnnouncement = false
     var announcedAt = Duration.seconds(-1)
     var announcedDigest: UInt64?
-    var isUnkept = false
-    var isUnpublished = true
+    var needsSaving = false
+    var needsPublishing = true
     var published: Published?
     var nextWake: Duration?
     var effects: [Effect] = []
@@ -219,7 +219,7 @@ struct CertificateStateMachine: Sendable {
         switch event {
         // These events rarely change anything, so their handlers set `needsReview` themselves.
         case .announced, .pulled, .timer: break
-        default: isUnreviewed = true
+        default: needsReview = true
         }
         handle(event)
         return finish()
@@ -228,14 +228,14 @@ struct CertificateStateMachine: Sendable {
     /// Handles another member's request for records.
     ///
     /// - Returns: The encoded response and the effects.
-    mutating func answer(
+    mutating func respond(
         _ moment: EventTime,
-        _ question: [UInt8],
+        _ query: [UInt8],
         from member: String
     ) -> (answer: [UInt8], effects: [Effect]) {
         advance(to: moment)
-        let known = RecordExchange.hashes(of: question)
-        note(member, having: known)
+        let known = RecordExchange.hashes(of: query)
+        recordHolder(member, having: known)
         return (CanonicalJSON.encode(store.missing(from: known, sizeMax: RecordExchange.sizeMax)), finish())
     }
 
@@ -247,18 +247,18 @@ struct CertificateStateMachine: Sendable {
     private mutating func finish() -> [Effect] {
         nextWake = nil
         reviewWhenDue()
-        settleAgreements()
+        completeReplications()
         publish()
-        if isUnkept {
-            isUnkept = false
-            effects.append(.keep(Array(store.records.values)))
+        if needsSaving {
+            needsSaving = false
+            effects.append(.persist(Array(store.records.values)))
         }
-        if isUnannounced {
-            if now - announcedAt >= Self.announcingPause {
-                (isUnannounced, announcedAt, announcedDigest) = (false, now, store.digest)
+        if needsAnnouncement {
+            if now - announcedAt >= Self.announceInterval {
+                (needsAnnouncement, announcedAt, announcedDigest) = (false, now, store.digest)
                 effects.append(.announce(store.digest))
             } else {
-                wake(at: announcedAt + Self.announcingPause)
+                wake(at: announcedAt + Self.announceInterval)
             }
         }
         if let nextWake { effects.append(.wake(at: max(nextWake, now + .milliseconds(1)))) }
@@ -270,17 +270,17 @@ struct CertificateStateMachine: Sendable {
     mutating func wake(at time: Duration) { nextWake = min(nextWake ?? time, time) }
 
     private mutating func publish() {
-        guard isUnpublished else { return }
-        isUnpublished = false
+        guard needsPublishing else { return }
+        needsPublishing = false
         var new = Published()
-        for case let answers? in courses.values.lazy.map(\.answers) { new.answers.merge(answers) { first, _ in first } }
-        if let wish {
-            new.thumbprint = accounts[wish.authority]?.thumbprint
-            for name in wish.names {
-                new.certificates[name] = certificates[CertificateJob(authority: wish.authority, name: name)]
+        for case let keyAuthorizations? in orderStates.values.lazy.map(\.keyAuthorizations) { new.keyAuthorizations.merge(keyAuthorizations) { first, _ in first } }
+        if let desired {
+            new.thumbprint = accounts[desired.authority]?.thumbprint
+            for name in desired.names {
+                new.certificates[name] = certificates[CertificateJob(authority: desired.authority, name: name)]
             }
-            let missing = wish.names.filter { new.certificates[$0] == nil }
-            if !missing.isEmpty { new.certificates.merge(substitutes(for: missing)) { first, _ in first } }
+            let missing = desired.names.filter { new.certificates[$0] == nil }
+            if !missing.isEmpty { new.certificates.merge(fallbackCertificates(for: missing)) { first, _ in first } }
         }
         guard new != published else { return }
         published = new
@@ -290,7 +290,7 @@ struct CertificateStateMachine: Sendable {
     /// Returns fallbacks for missing certificates, from other CAs or with other sets of names.
     ///
     /// Each name gets the certificate that expires last.
-    private func substitutes(for missing: [String]) -> [String: IssuedCertificate] {
+    private func fallbackCertificates(for missing: [String]) -> [String: IssuedCertificate] {
         var best: [String: IssuedCertificate] = [:]
         for certificate in certificates.values {
             for name in CertificateJob.names(of: certificate.name) {

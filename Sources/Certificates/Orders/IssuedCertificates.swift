@@ -10,7 +10,7 @@ import Synchronization
 package final class IssuedCertificates: Sendable {
     private struct State {
         var published = CertificateStateMachine.Published()
-        var changes = 0
+        var generation = 0
         /// The loaded certificates, by the name they were ordered for.
         var identities: [String: TLSIdentity] = [:]
         /// Self-signed placeholders for missing certificates, by their names.
@@ -18,21 +18,21 @@ package final class IssuedCertificates: Sendable {
         /// The key of all self-signed certificates.
         var key: SigningKey?
         /// The TLS-ALPN-01 challenge contexts by SNI name.
-        var proofs: [String: (answer: String, context: NIOSSLContext)] = [:]
+        var alpnChallenges: [String: (answer: String, context: NIOSSLContext)] = [:]
     }
 
     /// The ALPN protocol of TLS-ALPN-01 validation (RFC 8737 section 3).
-    package static let proofProtocol = "acme-tls/1"
+    package static let challengeProtocol = "acme-tls/1"
 
     /// A placeholder's validity in seconds.
     ///
     /// It can be long, since no client trusts it.
-    private static let placeholderLife = 10 * 365 * 86_400
+    private static let placeholderLifetime = 10 * 365 * 86_400
     /// The maximum number of names in a placeholder.
     private static let placeholderNamesMax = 100
 
     private let state = NIOLockedValueBox(State())
-    private let hasProofs = Atomic(false)
+    private let hasALPNChallenges = Atomic(false)
 
     package init() {}
 
@@ -40,7 +40,7 @@ package final class IssuedCertificates: Sendable {
     ///
     /// - Returns: The names whose certificates failed to load.
     func replace(_ published: CertificateStateMachine.Published) -> [String] {
-        self.replaceProofs(published.answers)
+        self.replaceALPNChallenges(published.keyAuthorizations)
         let (before, known) = self.state.withLockedValue { ($0.published.certificates, $0.identities) }
         guard published.certificates != before else {
             self.state.withLockedValue { $0.published = published }
@@ -61,36 +61,36 @@ package final class IssuedCertificates: Sendable {
         self.state.withLockedValue { state in
             state.published = published
             state.identities = identities
-            state.changes += 1
+            state.generation += 1
         }
         return failed.sorted()
     }
 
-    private func replaceProofs(_ answers: [String: String]) {
-        let (known, key) = self.state.withLockedValue { ($0.proofs, $0.key) }
+    private func replaceALPNChallenges(_ answers: [String: String]) {
+        let (known, key) = self.state.withLockedValue { ($0.alpnChallenges, $0.key) }
         let start = "\(ACMEOrderMachine.ChallengeType.tls.rawValue) "
-        var (proofs, made) = ([String: (answer: String, context: NIOSSLContext)](), key)
-        for (question, answer) in answers where question.hasPrefix(start) {
-            let name = String(question.dropFirst(start.count))
-            let asked = IPAddress(name)?.reverseName ?? name
-            if let same = known[asked], same.answer == answer {
-                proofs[asked] = same
+        var (alpnChallenges, made) = ([String: (answer: String, context: NIOSSLContext)](), key)
+        for (lookupKey, answer) in answers where lookupKey.hasPrefix(start) {
+            let name = String(lookupKey.dropFirst(start.count))
+            let serverName = IPAddress(name)?.reverseName ?? name
+            if let same = known[serverName], same.answer == answer {
+                alpnChallenges[serverName] = same
             } else {
-                made = made ?? SigningKey.make()
-                proofs[asked] = made.flatMap { Self.proof(answer, for: name, key: $0) }.map {
+                made = made ?? SigningKey.generate()
+                alpnChallenges[serverName] = made.flatMap { Self.challengeContext(answer, for: name, key: $0) }.map {
                     (answer: answer, context: $0)
                 }
             }
         }
-        self.state.withLockedValue { [proofs, made] state in
-            state.proofs = proofs
+        self.state.withLockedValue { [alpnChallenges, made] state in
+            state.alpnChallenges = alpnChallenges
             state.key = state.key ?? made
         }
-        self.hasProofs.store(!proofs.isEmpty, ordering: .releasing)
+        self.hasALPNChallenges.store(!alpnChallenges.isEmpty, ordering: .releasing)
     }
 
     /// Builds the TLS context for a TLS-ALPN-01 challenge; returns nil if BoringSSL fails.
-    private static func proof(_ answer: String, for name: String, key: SigningKey) -> NIOSSLContext? {
+    private static func challengeContext(_ answer: String, for name: String, key: SigningKey) -> NIOSSLContext? {
         let now = Int(time(nil))
         let hash = SHA256.hash(Array(answer.utf8))
         guard
@@ -98,7 +98,7 @@ package final class IssuedCertificates: Sendable {
                 names: [.init(text: name)],
                 key: key,
                 validity: now - 86_400...now + 86_400,
-                proof: hash
+                challengeDigest: hash
             ),
             let identity = TLSIdentity(name: "proof", chain: pem, key: key.pem)
         else { return nil }
@@ -107,18 +107,18 @@ package final class IssuedCertificates: Sendable {
             privateKey: .privateKey(identity.key)
         )
         tls.minimumTLSVersion = .tlsv12
-        tls.applicationProtocols = [self.proofProtocol]
+        tls.applicationProtocols = [self.challengeProtocol]
         return try? NIOSSLContext(configuration: tls)
     }
 
     /// Whether a TLS-ALPN-01 challenge is pending.
-    package var awaitsProofs: Bool { self.hasProofs.load(ordering: .acquiring) }
+    package var awaitsALPNChallenge: Bool { self.hasALPNChallenges.load(ordering: .acquiring) }
 
     /// Returns the TLS context of the pending TLS-ALPN-01 challenge for an SNI name, if any.
-    package func proof(of name: String) -> NIOSSLContext? { self.state.withLockedValue { $0.proofs[name]?.context } }
+    package func challengeContext(of name: String) -> NIOSSLContext? { self.state.withLockedValue { $0.alpnChallenges[name]?.context } }
 
     /// Increases whenever the certificates change.
-    var changes: Int { self.state.withLockedValue { $0.changes } }
+    var generation: Int { self.state.withLockedValue { $0.generation } }
 
     /// Returns the certificates for `names` in order, followed by a self-signed one for names without any.
     ///
@@ -139,17 +139,17 @@ package final class IssuedCertificates: Sendable {
     }
 
     /// A self-signed certificate for a listener that has no name yet; nil when the library fails.
-    var nameless: TLSIdentity? { self.placeholder(for: ["localhost"]) }
+    var defaultPlaceholder: TLSIdentity? { self.placeholder(for: ["localhost"]) }
 
     private func placeholder(for names: [String]) -> TLSIdentity? {
         self.state.withLockedValue { state in
             if let made = state.placeholders[names] { return made }
             let now = Int(time(nil))
-            guard let key = state.key ?? SigningKey.make(),
+            guard let key = state.key ?? SigningKey.generate(),
                 let pem = SelfSignedCertificate.pem(
                     names: names.map { .init(text: $0) },
                     key: key,
-                    validity: now - 86_400...now + Self.placeholderLife
+                    validity: now - 86_400...now + Self.placeholderLifetime
                 ),
                 let identity = TLSIdentity(name: "pending", chain: pem, key: key.pem)
             else { return nil }
@@ -164,9 +164,9 @@ package final class IssuedCertificates: Sendable {
     /// Returns the response to an HTTP-01 challenge token, if any.
     ///
     /// If `isExpected`, only tokens of this cluster's pending orders get a response.
-    package func answer(to token: String, isExpected: Bool) -> String? {
+    package func keyAuthorization(to token: String, isExpected: Bool) -> String? {
         self.state.withLockedValue { state in
-            if let answer = state.published.answers[token] { return answer }
+            if let answer = state.published.keyAuthorizations[token] { return answer }
             return isExpected ? nil : state.published.thumbprint.map { "\(token).\($0)" }
         }
     }

@@ -12,7 +12,7 @@ struct OrderSettings: Sendable {
     /// A hash of the section and its files.
     ///
     /// If it changes, the cause of a failure may have been fixed.
-    let mark: String
+    let fingerprint: String
     private let stamps: [FileStamp?]
 
     /// Captures the current settings; blocks on file I/O.
@@ -21,7 +21,7 @@ struct OrderSettings: Sendable {
         let files = section.files
         // Taken first, so that a file that changes meanwhile is read again.
         self.stamps = files.map { FileStamp(path: $0) }
-        self.mark = Self.mark("\(section)", files.map(Self.content))
+        self.fingerprint = Self.fingerprint("\(section)", files.map(Self.content))
     }
 
     /// Whether the section and its files are unchanged; blocks on file I/O.
@@ -29,16 +29,16 @@ struct OrderSettings: Sendable {
         self.section == section && self.stamps == section.files.map { FileStamp(path: $0) }
     }
 
-    func mark(for names: [String]) -> String { Self.mark(self.mark, names) }
+    func fingerprint(for names: [String]) -> String { Self.fingerprint(self.fingerprint, names) }
 
-    private static func mark(_ text: String, _ parts: [String]) -> String {
-        String(StableHash.number(([text] + parts).joined(separator: "\n")), radix: 16)
+    private static func fingerprint(_ text: String, _ parts: [String]) -> String {
+        String(StableHash.hash(([text] + parts).joined(separator: "\n")), radix: 16)
     }
 
     /// Returns a string that changes with a file's content and permissions.
     private static func content(_ path: String) -> String {
         do throws(FileReadError) {
-            let file = try FileContents(path: path, sizeMax: self.sizeMax, isRegular: true)
+            let file = try FileContents(path: path, maxSize: self.sizeMax, isRegular: true)
             let hash = Base64.text(of: SHA256.hash(file.bytes), as: .url)
             return "\(file.status.st_mode) \(file.status.st_size) \(hash)"
         } catch {
@@ -50,8 +50,8 @@ struct OrderSettings: Sendable {
 extension ACMESettings {
     /// The files that the section names.
     fileprivate var files: [String] {
-        let own = [self.authority.authorities, self.account?.keyFile].compactMap(\.self)
-        return switch self.dns?.means {
+        let own = [self.acmeServer.caFile, self.account?.keyFile].compactMap(\.self)
+        return switch self.dns?.provider {
         case .programs(let present, let cleanup)?: own + [present, cleanup]
         case .server(let server)?: own + [server.keyFile]
         case nil: own

@@ -95,23 +95,23 @@ enum RecordExchange {
     static let sizeMax = 1 << 20
 
     /// Encodes a pull request: the requester's record hashes, eight bytes each.
-    static func question(having hashes: [UInt64]) -> [UInt8] {
+    static func encodeRequest(having hashes: [UInt64]) -> [UInt8] {
         hashes.flatMap { hash in (0..<8).map { UInt8(truncatingIfNeeded: hash >> ($0 * 8)) } }
     }
 
-    static func hashes(of question: [UInt8]) -> Set<UInt64> {
+    static func hashes(of request: [UInt8]) -> Set<UInt64> {
         var hashes: Set<UInt64> = []
-        for start in stride(from: 0, to: question.count - 7, by: 8) {
+        for start in stride(from: 0, to: request.count - 7, by: 8) {
             var hash: UInt64 = 0
-            for byte in question[start..<start + 8].reversed() { hash = hash << 8 | UInt64(byte) }
+            for byte in request[start..<start + 8].reversed() { hash = hash << 8 | UInt64(byte) }
             hashes.insert(hash)
         }
         return hashes
     }
 
     /// Decodes a pull response; returns nil if it is invalid.
-    static func records(of answer: [UInt8]) -> [SharedRecord]? {
-        CanonicalJSON.decode([SharedRecord].self, from: answer)
+    static func records(of response: [UInt8]) -> [SharedRecord]? {
+        CanonicalJSON.decode([SharedRecord].self, from: response)
     }
 }
 
@@ -130,11 +130,11 @@ struct CertificateJob: Hashable, Sendable, Comparable {
     var isAccount: Bool { name.isEmpty }
     var names: [String] { Self.names(of: name) }
     /// The domains that hold the DNS-01 records, such as `example.com` for `*.example.com`.
-    var places: Set<String> { Set(names.map { $0.hasPrefix("*.") ? String($0.dropFirst(2)) : $0 }) }
+    var challengeDomains: Set<String> { Set(names.map { $0.hasPrefix("*.") ? String($0.dropFirst(2)) : $0 }) }
 
     static func names(of text: String) -> [String] { text.split(separator: " ").map(String.init) }
 
-    var courseSubject: String { "course \(authority) \(name)" }
+    var orderStateSubject: String { "course \(authority) \(name)" }
     var certificateSubject: String { "certificate \(authority) \(name)" }
 }
 
@@ -180,7 +180,7 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     /// The URL of the account that ordered it.
     var account: String
     /// The ACME challenge type that succeeded, which the next order tries first.
-    var proof: String?
+    var challengeType: String?
 
     private enum CodingKeys: String, CodingKey {
         case name = "name"
@@ -191,30 +191,30 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
         case issuer = "issuer"
         case identifier = "identifier"
         case account = "account"
-        case proof = "proof"
+        case challengeType = "proof"
     }
 
     /// Reads an issued certificate; nil when it does not match this name and this key.
     init?(name: String, chain: [UInt8], key: SigningKey, account: String) {
-        guard let facts = CertificateMetadata(pem: chain, key: key), facts.notAfter > facts.notBefore,
-            Set(facts.names.map(\.text)).isSuperset(of: CertificateJob.names(of: name))
+        guard let info = CertificateMetadata(pem: chain, key: key), info.notAfter > info.notBefore,
+            Set(info.names.map(\.text)).isSuperset(of: CertificateJob.names(of: name))
         else { return nil }
         self.name = name
         self.chain = String(decoding: chain, as: UTF8.self)
         self.key = String(decoding: key.pem, as: UTF8.self)
-        self.notBefore = facts.notBefore
-        self.notAfter = facts.notAfter
-        self.issuer = facts.issuer
-        self.identifier = "\(Base64.text(of: facts.authorityKey, as: .url)).\(Base64.text(of: facts.serial, as: .url))"
+        self.notBefore = info.notBefore
+        self.notAfter = info.notAfter
+        self.issuer = info.issuer
+        self.identifier = "\(Base64.text(of: info.authorityKeyID, as: .url)).\(Base64.text(of: info.serial, as: .url))"
         self.account = account
     }
 
     /// The renewal time if the CA suggests none: after two thirds of the certificate's lifetime.
     ///
     /// A per-name jitter of up to 5% of the lifetime is subtracted to spread out renewals.
-    var renewal: Int {
+    var defaultRenewalTime: Int {
         let life = max(0, notAfter - notBefore)
-        return notBefore + life * 2 / 3 - life / 20 * Int(StableHash.number(name, notAfter) % 1_000) / 1_000
+        return notBefore + life * 2 / 3 - life / 20 * Int(StableHash.hash(name, notAfter) % 1_000) / 1_000
     }
 }
 
@@ -226,7 +226,7 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
     /// The key that the certificate will have.
     var key: String?
     /// The key authorizations by challenge token.
-    var answers: [String: String]?
+    var keyAuthorizations: [String: String]?
     /// The number of consecutive failed attempts.
     var failures = 0
     /// Why the last attempt failed.
@@ -236,34 +236,34 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
     /// The hashes of the settings that failed, most recent last.
     ///
     /// Nil if an earlier release wrote the record, in which case the backoff applies to any settings.
-    var tried: [String]?
+    var failedSettings: [String]?
     /// The renewal time chosen from the CA's suggested window.
     var renewAt: Int?
     /// Whether an operator has forced a renewal.
-    var isRequested: Bool?
+    var isRenewalRequested: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case owner = "owner"
         case order = "order"
         case key = "key"
-        case answers = "answers"
+        case keyAuthorizations = "answers"
         case failures = "failures"
         case error = "error"
         case retryAt = "retryAt"
-        case tried = "tried"
+        case failedSettings = "tried"
         case renewAt = "renewAt"
-        case isRequested = "isRequested"
+        case isRenewalRequested = "isRequested"
     }
 }
 
 /// Times in a record, in seconds since 1970, that can be added and subtracted without an overflow.
-private let usableTimes = -(1 << 40)...(1 << 40)
+private let validTimeRange = -(1 << 40)...(1 << 40)
 
 extension IssuedCertificate {
     /// Reads the contents of a record; nil when they are not valid.
     init?(record text: [UInt8]) {
         guard let certificate = CanonicalJSON.decode(Self.self, from: text),
-            usableTimes.contains(certificate.notBefore), usableTimes.contains(certificate.notAfter)
+            validTimeRange.contains(certificate.notBefore), validTimeRange.contains(certificate.notAfter)
         else { return nil }
         self = certificate
     }
@@ -280,16 +280,16 @@ extension SharedAccount {
 extension ACMEOrderState {
     /// Reads the contents of a record; nil when they are not valid.
     init?(record text: [UInt8]) {
-        guard let course = CanonicalJSON.decode(Self.self, from: text), (0...1 << 40).contains(course.failures),
-            [course.retryAt, course.renewAt].allSatisfy({ $0.map(usableTimes.contains) ?? true })
+        guard let orderState = CanonicalJSON.decode(Self.self, from: text), (0...1 << 40).contains(orderState.failures),
+            [orderState.retryAt, orderState.renewAt].allSatisfy({ $0.map(validTimeRange.contains) ?? true })
         else { return nil }
-        self = course
+        self = orderState
     }
 }
 
 /// A uniformly distributed hash that is identical on every node.
 enum StableHash {
-    static func number(_ text: String, _ number: Int = 0) -> UInt64 {
+    static func hash(_ text: String, _ number: Int = 0) -> UInt64 {
         SHA256.hash(Array("\(text) \(number)".utf8)).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 }

@@ -14,13 +14,13 @@ package final class BackendTLS: Sendable, ExpiringFiles {
 
     package let configured: Pool.TLS
     package let watch: NIOLockedValueBox<FileWatch>
-    private let present: NIOLockedValueBox<Snapshot>
+    private let current: NIOLockedValueBox<Snapshot>
     private let failures: FailureLog?
 
     /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
         let identity: TLSIdentity?
-        let authorities: [NIOSSLCertificate]?
+        let caCertificates: [NIOSSLCertificate]?
         /// Trust anchors for custom verification.
         ///
         /// Set only if NIOSSL cannot verify against these CAs itself.
@@ -31,7 +31,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         /// An HTTP/1.1-only context.
         ///
         /// Set only if ``context`` may negotiate HTTP/2.
-        let textContext: NIOSSLContext?
+        let http1Context: NIOSSLContext?
         /// The file stamp of the system CA bundle, if it is used.
         let systemStamp: FileStamp?
     }
@@ -45,13 +45,13 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         self.configured = configured
         self.failures = failures
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
-        self.present = NIOLockedValueBox(try Self.load(configured, previous: nil))
+        self.current = NIOLockedValueBox(try Self.load(configured, previous: nil))
     }
 
     /// Loads a pool's TLS settings, or returns nil without TLS.
     ///
     /// Logs a warning if certificate verification is disabled.
-    package static func made(for pool: Pool, logger: Logger) throws -> BackendTLS? {
+    package static func make(for pool: Pool, logger: Logger) throws -> BackendTLS? {
         guard let configured = pool.tls else { return nil }
         let tls = try BackendTLS(configured, failures: FailureLog(pool: pool.name, logger: logger))
         if !configured.verifies {
@@ -64,10 +64,10 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     }
 
     /// The client certificate presented to backends, if any.
-    package var identity: TLSIdentity? { self.present.withLockedValue { $0.identity } }
+    package var identity: TLSIdentity? { self.current.withLockedValue { $0.identity } }
 
     /// The TLS context of new connections.
-    package var context: NIOSSLContext { self.present.withLockedValue { $0.context } }
+    package var context: NIOSSLContext { self.current.withLockedValue { $0.context } }
 
     /// Reads the files again and uses them; throws and changes nothing when one is bad.
     ///
@@ -76,7 +76,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
 
     /// Reads the files without applying them; blocks.
     package func read() throws -> Snapshot {
-        try Self.load(self.configured, previous: self.present.withLockedValue { $0 })
+        try Self.load(self.configured, previous: self.current.withLockedValue { $0 })
     }
 
     /// Applies a snapshot to new connections.
@@ -84,9 +84,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// - Returns: Whether the TLS context changed.
     @discardableResult
     package func apply(_ new: Snapshot) -> Bool {
-        self.present.withLockedValue { present in
-            let isChanged = present.context !== new.context
-            present = new
+        self.current.withLockedValue { current in
+            let isChanged = current.context !== new.context
+            current = new
             return isChanged
         }
     }
@@ -104,21 +104,21 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         for endpoint: Endpoint,
         host: String? = nil,
         isStream: Bool = false,
-        isText: Bool = false
+        isHTTP1: Bool = false
     ) throws -> NIOSSLClientHandler {
-        let present = self.present.withLockedValue { $0 }
-        let context = (isStream ? present.streamContext : isText ? present.textContext : nil) ?? present.context
-        let asked = self.serverName(of: endpoint, host: host)
-        if let anchors = present.anchors {
-            return try NIOSSLClientHandler(context: context, serverHostname: asked) { chain, promise in
+        let current = self.current.withLockedValue { $0 }
+        let context = (isStream ? current.streamContext : isHTTP1 ? current.http1Context : nil) ?? current.context
+        let sni = self.serverName(of: endpoint, host: host)
+        if let anchors = current.anchors {
+            return try NIOSSLClientHandler(context: context, serverHostname: sni) { chain, promise in
                 // NIOSSL verifies IP addresses itself.
-                let isNamed = asked.map { ServerNameIndex([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil }
+                let isNamed = sni.map { ServerNameIndex([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil }
                 let isGood = isNamed != false && anchors.verify(chain, for: .server)
                 promise.succeed(isGood ? .certificateVerified : .failed)
             }
         }
-        guard self.configured.verifies, let name = asked else {
-            return try NIOSSLClientHandler(context: context, serverHostname: asked)
+        guard self.configured.verifies, let name = sni else {
+            return try NIOSSLClientHandler(context: context, serverHostname: sni)
         }
         // NIOSSL would accept an IP address or common name match for a host name, which RFC 9525 forbids.
         return try NIOSSLClientHandler._makeSSLClientHandler(context: context, serverHostname: name) {
@@ -131,10 +131,10 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     }
 
     package func expiryNotices(at now: Int) -> [String] {
-        let present = self.present.withLockedValue { $0 }
-        let place = self.configured.authorities ?? self.configured.supplied?.name
-        return (present.identity.map { ExpiryWarning.texts($0.files.certificate, $0.chain, at: now) } ?? [])
-            + ExpiryWarning.texts(place ?? "", present.authorities ?? [], at: now)
+        let current = self.current.withLockedValue { $0 }
+        let source = self.configured.caFile ?? self.configured.supplied?.name
+        return (current.identity.map { ExpiryWarning.messages($0.files.certificate, $0.chain, at: now) } ?? [])
+            + ExpiryWarning.messages(source ?? "", current.caCertificates ?? [], at: now)
     }
 
     /// Logs the reason if an established backend connection ended because of TLS.
@@ -145,22 +145,22 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     ///   - host: The requested host, if any.
     ///   - isSecured: Whether the handshake had completed.
     package func connectionEnded(_ error: (any Error)?, at backend: String, host: String?, isSecured: Bool) {
-        let fault = error.flatMap { BackendTLSError($0) }
+        let tlsError = error.flatMap { BackendTLSError($0) }
         // With TLS 1.3, a backend reports a missing or rejected client certificate only after the handshake.
-        guard !isSecured || fault?.kind == .alert else { return }
-        let reason = fault?.text ?? BackendTLSError.text(ofEnd: error)
-        self.failures?.tell(reason, backend: backend, host: host)
+        guard !isSecured || tlsError?.kind == .alert else { return }
+        let reason = tlsError?.text ?? BackendTLSError.text(ofEnd: error)
+        self.failures?.log(reason, backend: backend, host: host)
     }
 
     /// Logs the reason if a backend connection failed to open because of TLS.
     package func handshakeFailed(_ error: any Error, at backend: String, host: String? = nil) {
         guard let reason = BackendTLSError(error)?.text else { return }
-        self.failures?.tell(reason, backend: backend, host: host)
+        self.failures?.log(reason, backend: backend, host: host)
     }
 
     /// Returns the name that the backend's certificate must match, or nil to match its IP address.
     func serverName(of endpoint: Endpoint, host: String? = nil) -> String? {
-        if self.configured.asksForHosts, let host { return host }
+        if self.configured.usesRequestHostForSNI, let host { return host }
         if let name = self.configured.serverName { return name }
         if case .host(let name, _) = endpoint { return name }
         return nil
@@ -170,7 +170,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         // Inline certificates change only with the settings.
         if configured.supplied != nil, let previous { return previous }
         let identity = try configured.certificate.map { try TLSIdentity($0) } ?? configured.supplied?.identity
-        let authorities = try configured.authorities.map { try TLSIdentity.chain(of: $0) } ?? configured.supplied?.anchors
+        let caCertificates = try configured.caFile.map { try TLSIdentity.chain(of: $0) } ?? configured.supplied?.anchors
         let isSame =
             switch (previous?.identity, identity) {
             case (nil, nil): true
@@ -178,20 +178,20 @@ package final class BackendTLS: Sendable, ExpiringFiles {
             default: false
             }
         // Stat the bundle before NIOSSL reads it, so that the next check notices a change in between.
-        let systemStamp = configured.usesSystem ? SystemTrustStore.path.flatMap { FileStamp(path: $0) } : nil
-        if let previous, isSame, previous.authorities == authorities, previous.systemStamp == systemStamp {
+        let systemStamp = configured.usesSystemTrustStore ? SystemTrustStore.path.flatMap { FileStamp(path: $0) } : nil
+        if let previous, isSame, previous.caCertificates == caCertificates, previous.systemStamp == systemStamp {
             return previous
         }
         func context(_ protocols: [String]) throws -> NIOSSLContext {
-            try self.context(configured, identity: identity, authorities: authorities, protocols: protocols)
+            try self.context(configured, identity: identity, caCertificates: caCertificates, protocols: protocols)
         }
         return Snapshot(
             identity: identity,
-            authorities: authorities,
-            anchors: authorities.flatMap { TrustAnchors($0, depth: configured.depth) },
+            caCertificates: caCertificates,
+            anchors: caCertificates.flatMap { TrustAnchors($0, depth: configured.verifyDepth) },
             context: try context(configured.protocols),
-            streamContext: configured.carriesStreams ? try context([]) : nil,
-            textContext: configured.protocols.contains("h2") ? try context(["http/1.1"]) : nil,
+            streamContext: configured.carriesRawTCP ? try context([]) : nil,
+            http1Context: configured.protocols.contains("h2") ? try context(["http/1.1"]) : nil,
             systemStamp: systemStamp
         )
     }
@@ -199,15 +199,15 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     private static func context(
         _ configured: Pool.TLS,
         identity: TLSIdentity?,
-        authorities: [NIOSSLCertificate]?,
+        caCertificates: [NIOSSLCertificate]?,
         protocols: [String]
     ) throws -> NIOSSLContext {
         var tls = TLSConfiguration.makeClientConfiguration()
-        tls.minimumTLSVersion = configured.minimum.version
+        tls.minimumTLSVersion = configured.minimumVersion.version
         tls.cipherSuites = configured.ciphers.joined(separator: ":")
         tls.curves = TLSSettings.curves
         tls.certificateVerification = configured.verifies ? .fullVerification : .none
-        tls.trustRoots = authorities.map { .certificates($0) } ?? .default
+        tls.trustRoots = caCertificates.map { .certificates($0) } ?? .default
         tls.applicationProtocols = protocols
         tls.shutdownTimeout = self.shutdownTimeout
         if let identity {
@@ -216,7 +216,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         }
         do {
             return try NIOSSLContext(configuration: tls)
-        } catch  where configured.verifies && authorities == nil {
+        } catch  where configured.verifies && caCertificates == nil {
             throw TLSFileError("tls", "cannot read the system CA store; install ca-certificates or set ca")
         }
     }
@@ -225,28 +225,28 @@ package final class BackendTLS: Sendable, ExpiringFiles {
 extension BackendTLS {
     /// Logs failed backend handshakes, at most once a minute per backend and reason.
     package final class FailureLog: Sendable {
-        private static let pause = TimeAmount.minutes(1)
+        private static let interval = TimeAmount.minutes(1)
         /// The maximum number of remembered reasons.
         private static let limit = 1_024
 
         private let pool: String
         private let logger: Logger
-        private let told = NIOLockedValueBox<[String: NIODeadline]>([:])
+        private let lastLoggedAt = NIOLockedValueBox<[String: NIODeadline]>([:])
 
         fileprivate init(pool: String, logger: Logger) {
             self.pool = pool
             self.logger = logger
         }
 
-        fileprivate func tell(_ reason: String, backend: String, host: String?) {
+        fileprivate func log(_ reason: String, backend: String, host: String?) {
             let (now, key) = (NIODeadline.now(), "\(backend) \(reason)")
-            let isNews = self.told.withLockedValue { told in
-                if let last = told[key], now - last < Self.pause { return false }
-                if told.count >= Self.limit { told.removeAll() }
-                told[key] = now
+            let shouldLog = self.lastLoggedAt.withLockedValue { lastLoggedAt in
+                if let last = lastLoggedAt[key], now - last < Self.interval { return false }
+                if lastLoggedAt.count >= Self.limit { lastLoggedAt.removeAll() }
+                lastLoggedAt[key] = now
                 return true
             }
-            guard isNews else { return }
+            guard shouldLog else { return }
             var metadata: Logger.Metadata = ["pool": "\(self.pool)", "backend": "\(backend)", "reason": "\(reason)"]
             if let host { metadata["host"] = "\(host)" }
             self.logger.warning("backend TLS handshake failed", metadata: metadata)
@@ -257,15 +257,15 @@ extension BackendTLS {
 extension Pool.TLS {
     /// The protocols that are offered to backends, the preferred one first.
     fileprivate var protocols: [String] {
-        self.agreesOnProtocol ? ["h2", "http/1.1"] : [self.wantsHTTP2 ? "h2" : "http/1.1"]
+        self.negotiatesProtocol ? ["h2", "http/1.1"] : [self.wantsHTTP2 ? "h2" : "http/1.1"]
     }
 
-    fileprivate var usesSystem: Bool { self.verifies && self.authorities == nil && self.supplied?.authorities == nil }
+    fileprivate var usesSystemTrustStore: Bool { self.verifies && self.caFile == nil && self.supplied?.caCertificates == nil }
 
     /// The files to watch, including the system CA bundle if it is used.
     fileprivate var files: [String] {
         [
-            self.usesSystem ? SystemTrustStore.path : self.authorities, self.certificate?.certificate,
+            self.usesSystemTrustStore ? SystemTrustStore.path : self.caFile, self.certificate?.certificate,
             self.certificate?.key,
         ].compactMap(\.self)
     }
@@ -274,11 +274,11 @@ extension Pool.TLS {
 /// Locates the system's CA bundle.
 enum SystemTrustStore {
     /// The bundle paths of Linux distributions, in NIOSSL's search order.
-    private static let places = [
+    private static let candidatePaths = [
         "/etc/ssl/certs/ca-certificates.crt",  // Debian, Ubuntu, Arch, Alpine
         "/etc/pki/tls/certs/ca-bundle.crt",  // Fedora
     ]
 
     /// The first bundle path that exists, if any.
-    static var path: String? { self.places.first { access($0, F_OK) == 0 } }
+    static var path: String? { self.candidatePaths.first { access($0, F_OK) == 0 } }
 }

@@ -36,7 +36,7 @@ package struct BackendTLSError {
             self.text = "TLS: backend sent alert \(alert)\(Self.remedy(alert))"
         } else if text.contains("EOF during handshake") {
             self.kind = .version
-            self.text = Self.closing
+            self.text = Self.closedMessage
         } else {
             self.kind = .version
             self.text = "TLS: not supported by the backend, or no version or cipher suite in common"
@@ -48,10 +48,10 @@ package struct BackendTLSError {
         if case ChannelError.connectTimeout? = error {
             return "TLS: handshake timed out; this port may not use TLS"
         }
-        return self.closing
+        return self.closedMessage
     }
 
-    private static let closing = "TLS: connection closed during the handshake; this port may not use TLS"
+    private static let closedMessage = "TLS: connection closed during the handshake; this port may not use TLS"
 
     /// Returns the usual cause and remedy of an alert, or an empty string if it is self-explanatory.
     private static func remedy(_ alert: String) -> String {

@@ -6,20 +6,20 @@ enum ExpiryWarning {
     /// The longest warning period in seconds.
     ///
     /// A 90-day certificate is normally renewed with twice this time left.
-    private static let longest = 14 * 86_400
+    private static let warningPeriodMax = 14 * 86_400
 
     /// Returns a warning if the validity period ends soon, but not once it has ended.
     ///
     /// Times are Unix seconds. Short lifetimes get a shorter warning period, since they are renewed later.
-    static func text(_ name: String, from begin: Int, to end: Int, at now: Int) -> String? {
-        guard begin <= now, now <= end, end - now < min(self.longest, (end - begin) / 5) else { return nil }
-        return "\(name) expires on \(UTCDateFormat.text(end)); renew it"
+    static func message(_ name: String, from begin: Int, to end: Int, at now: Int) -> String? {
+        guard begin <= now, now <= end, end - now < min(self.warningPeriodMax, (end - begin) / 5) else { return nil }
+        return "\(name) expires on \(UTCDateFormat.format(end)); renew it"
     }
 
-    static func texts(_ path: String, _ certificates: [NIOSSLCertificate], at now: Int) -> [String] {
+    static func messages(_ path: String, _ certificates: [NIOSSLCertificate], at now: Int) -> [String] {
         certificates.indices.compactMap { index in
             let (begin, end) = (Int(certificates[index].notValidBefore), Int(certificates[index].notValidAfter))
-            return self.text(certificates.name(of: index, in: path), from: begin, to: end, at: now)
+            return self.message(certificates.name(of: index, in: path), from: begin, to: end, at: now)
         }
     }
 }
@@ -44,7 +44,7 @@ extension NIOSSLCertificate {
 extension CRLStore.CAStatus {
     /// Returns the expiry warning for this CA's CRLs, if any.
     func notice(_ path: String, at now: Int) -> String? {
-        guard let end = self.end, end < .max else { return nil }
-        return ExpiryWarning.text("\(path): the CRL of \(self.name)", from: self.begin, to: end, at: now)
+        guard let end = self.nextUpdate, end < .max else { return nil }
+        return ExpiryWarning.message("\(path): the CRL of \(self.name)", from: self.thisUpdate, to: end, at: now)
     }
 }

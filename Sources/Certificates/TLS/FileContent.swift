@@ -14,7 +14,7 @@ package struct FileContent: Sendable {
     package init(path: String, sizeMax: Int = Self.sizeMax) throws(TLSFileError) {
         do throws(FileReadError) {
             // Only a regular file will do, since files in use are read several times.
-            let file = try FileContents(path: path, sizeMax: sizeMax, isRegular: true)
+            let file = try FileContents(path: path, maxSize: sizeMax, isRegular: true)
             self.bytes = file.bytes
             self.stamp = FileStamp(file.status)
         } catch {

@@ -27,20 +27,20 @@ package struct TLSIdentity: Sendable {
         guard let leaf = self.chain.first else { throw Self.noCertificate(files.certificate) }
         self.names = leaf.hostNames
         (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
-        try self.checkThatKeyBelongs()
+        try self.verifyKeyMatches()
     }
 
     /// Loads an in-memory certificate, or returns nil if it is invalid.
     ///
     /// `name` identifies it in reports.
-    init?(name: String, chain: [UInt8], key: [UInt8]) { self.init(shownAs: "auto:\(name)", chain: chain, key: key) }
+    init?(name: String, chain: [UInt8], key: [UInt8]) { self.init(displayName: "auto:\(name)", chain: chain, key: key) }
 
     /// Loads an inline certificate, or returns nil if it is invalid.
     init?(_ supplied: SuppliedCertificate) {
-        self.init(shownAs: supplied.name, chain: supplied.chain, key: supplied.key)
+        self.init(displayName: supplied.name, chain: supplied.chain, key: supplied.key)
     }
 
-    private init?(shownAs name: String, chain: [UInt8], key: [UInt8]) {
+    private init?(displayName name: String, chain: [UInt8], key: [UInt8]) {
         guard let chain = try? NIOSSLCertificate.fromPEMBytes(chain), let leaf = chain.first,
             let key = try? NIOSSLPrivateKey(bytes: key, format: .pem)
         else { return nil }
@@ -50,7 +50,7 @@ package struct TLSIdentity: Sendable {
         let addresses = leaf.addresses
         self.names = addresses.isEmpty ? leaf.hostNames : leaf.alternativeHostNames + addresses
         (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
-        do { try self.checkThatKeyBelongs() } catch { return nil }
+        do { try self.verifyKeyMatches() } catch { return nil }
     }
 
     /// Reads the certificates of a PEM file, which must contain at least one.
@@ -75,8 +75,8 @@ package struct TLSIdentity: Sendable {
     }
 
     /// Verifies that the key matches the certificate by building a TLS context from both.
-    private func checkThatKeyBelongs() throws(TLSFileError) {
-        let fault = TLSFileError(
+    private func verifyKeyMatches() throws(TLSFileError) {
+        let mismatch = TLSFileError(
             self.files.key,
             "does not match the certificate in \(self.files.certificate); use that certificate's private key"
         )
@@ -84,7 +84,7 @@ package struct TLSIdentity: Sendable {
             certificateChain: self.chain.map { .certificate($0) },
             privateKey: .privateKey(self.key)
         )
-        guard (try? NIOSSLContext(configuration: together)) != nil else { throw fault }
+        guard (try? NIOSSLContext(configuration: together)) != nil else { throw mismatch }
     }
 
     /// The chain in NIOSSL's format.
@@ -98,10 +98,10 @@ package struct TLSIdentity: Sendable {
     /// Returns an error if a certificate is expired or not yet valid.
     ///
     /// Times are Unix seconds.
-    static func fault(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFileError? {
-        if now > notAfter { return TLSFileError(path, "expired on \(UTCDateFormat.text(notAfter)); renew it") }
+    static func validityError(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFileError? {
+        if now > notAfter { return TLSFileError(path, "expired on \(UTCDateFormat.format(notAfter)); renew it") }
         if now < notBefore {
-            return TLSFileError(path, "is not valid before \(UTCDateFormat.text(notBefore)); wait, or set the clock")
+            return TLSFileError(path, "is not valid before \(UTCDateFormat.format(notBefore)); wait, or set the clock")
         }
         return nil
     }
@@ -147,7 +147,7 @@ extension SuppliedBackendTLS {
     /// The trusted CA certificates, if any.
     var anchors: [NIOSSLCertificate]? {
         get throws(TLSFileError) {
-            guard let text = self.authorities else { return nil }
+            guard let text = self.caCertificates else { return nil }
             guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
                 throw TLSFileError(self.name, "contains no PEM CA certificate; correct it")
             }

@@ -8,17 +8,17 @@ package import NIOSSL
 package final class ListenerTLS: Sendable, ExpiringFiles {
     package let configured: Listener.TLS
     package let watch: NIOLockedValueBox<FileWatch>
-    private let present: NIOLockedValueBox<Snapshot>
+    private let current: NIOLockedValueBox<Snapshot>
     /// The ACME certificates and challenge responses.
     package let issued: IssuedCertificates
-    private let told: NIOLockedValueBox<RepeatedLogThrottle>
+    private let logThrottle: NIOLockedValueBox<RepeatedLogThrottle>
 
     /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
         let identities: [TLSIdentity]
         /// The parsed inline certificates by name, so that changing one among thousands parses only that one.
         var supplied: [String: (source: SuppliedCertificate, identity: TLSIdentity)] = [:]
-        let authorities: [NIOSSLCertificate]
+        let caCertificates: [NIOSSLCertificate]
         /// Trust anchors for custom verification.
         ///
         /// Set only if NIOSSL cannot verify against these CAs itself.
@@ -31,25 +31,25 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         /// The names of all certificates.
         ///
         /// Set only if unknown SNI names are rejected.
-        let known: ServerNameIndex?
+        let allowedNames: ServerNameIndex?
         /// Chooses among the certificates by the client's ClientHello; nil where there is only one.
-        package let choice: CertificateSelector?
+        package let selector: CertificateSelector?
         /// The TLS contexts of ``CertificateChoice/alternatives``, by certificate index.
-        package let others: [Int: NIOSSLContext]
+        package let alternateContexts: [Int: NIOSSLContext]
         /// The ``IssuedCertificates/generation`` that this snapshot was built from.
-        var changes: Int
+        var generation: Int
 
         /// Whether a client with this SNI name, or without one, is rejected because no certificate matches.
-        package func refuses(_ name: String?) -> Bool {
-            guard let known = self.known else { return false }
+        package func rejects(_ name: String?) -> Bool {
+            guard let known = self.allowedNames else { return false }
             return name.map { known.index(for: $0) == nil } ?? !known.hasAddress
         }
 
         /// The chain and the key of the certificate at an index, in DER.
-        package func encodedIdentity(at place: Int) -> (chain: [[UInt8]], key: [UInt8]) {
+        package func encodedIdentity(at index: Int) -> (chain: [[UInt8]], key: [UInt8]) {
             (
-                self.identities[place].chain.compactMap { try? $0.toDERBytes() },
-                (try? self.identities[place].key.derBytes) ?? []
+                self.identities[index].chain.compactMap { try? $0.toDERBytes() },
+                (try? self.identities[index].key.derBytes) ?? []
             )
         }
 
@@ -76,35 +76,35 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.issued = issued
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
         // Keep the throttle, since a reload reports file problems itself.
-        self.told = previous?.told ?? NIOLockedValueBox(RepeatedLogThrottle(interval: 3_600))
+        self.logThrottle = previous?.logThrottle ?? NIOLockedValueBox(RepeatedLogThrottle(interval: 3_600))
         let before = previous?.snapshot
         let isSame = previous?.configured == configured
-        self.present = NIOLockedValueBox(try Self.load(configured, issued, previous: before, isReusable: isSame))
+        self.current = NIOLockedValueBox(try Self.load(configured, issued, previous: before, isReusable: isSame))
     }
 
     /// Whether the ACME certificates have changed since the snapshot was loaded.
-    package var isBehind: Bool {
-        !self.configured.automatic.isEmpty && self.present.withLockedValue { $0.changes } != self.issued.changes
+    package var isOutdated: Bool {
+        !self.configured.acmeNames.isEmpty && self.current.withLockedValue { $0.generation } != self.issued.generation
     }
 
     /// Ignores the latest change of ACME certificates and keeps those in use.
-    package func passOver() {
-        let changes = self.issued.changes
-        self.present.withLockedValue { $0.changes = changes }
+    package func skipUpdate() {
+        let generation = self.issued.generation
+        self.current.withLockedValue { $0.generation = generation }
     }
 
     /// The settings for new connections; its contexts keep their sessions, so that clients may resume.
-    package var snapshot: Snapshot { self.present.withLockedValue { $0 } }
+    package var snapshot: Snapshot { self.current.withLockedValue { $0 } }
 
     /// The client certificate requirements, or nil without mutual TLS.
     package var clientTrust: ClientTrust? {
         self.configured.clientCertificates.map { clients in
-            let present = self.present.withLockedValue { $0 }
+            let current = self.current.withLockedValue { $0 }
             return ClientTrust(
-                authorities: present.authorities,
-                revoked: present.revocations?.digest ?? [],
+                caCertificates: current.caCertificates,
+                crlDigest: current.revocations?.digest ?? [],
                 areRequired: clients.areRequired,
-                depth: clients.depth
+                depth: clients.verifyDepth
             )
         }
     }
@@ -114,8 +114,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// NIOSSL does not check expiry on session resumption, and never checks CRLs.
     package func accepts(_ certificate: NIOSSLCertificate, at now: Int) -> Bool {
         guard certificate.isValid(at: now) else { return false }
-        guard let revocations = self.present.withLockedValue({ $0.revocations }) else { return true }
-        return revocations.permit((try? certificate.toDERBytes()) ?? [], now: now)
+        guard let revocations = self.current.withLockedValue({ $0.revocations }) else { return true }
+        return revocations.accepts((try? certificate.toDERBytes()) ?? [], now: now)
     }
 
     /// Verifies an HTTP/3 client's DER chain at `now`, in Unix seconds, and returns the leaf if it is valid.
@@ -128,7 +128,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 
     /// The subject of a client's certificate, and its value of `X-Forwarded-Client-Cert`.
     package func describe(client certificate: NIOSSLCertificate) -> (subject: String, field: [UInt8]) {
-        let subject = SubjectFormatter.text(der: (try? certificate.toDERBytes()) ?? [])
+        let subject = SubjectFormatter.format(der: (try? certificate.toDERBytes()) ?? [])
         let field = ClientCertificateHeader.value(of: certificate, own: self.onlyCertificate, subject: subject)
         return (subject, Array(field.utf8))
     }
@@ -136,33 +136,33 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// Returns the CRL problems that cause all of a CA's clients to be rejected, each at most hourly.
     ///
     /// `now` is in Unix seconds.
-    package func untoldRefusals(at now: Int) -> [String] {
-        guard let path = self.configured.clientCertificates?.revocations else { return [] }
-        let reasons = self.present.withLockedValue { $0.revocations }?.refusals(at: now) ?? []
-        return self.told.withLockedValue { $0.untold(reasons.map { "\(path): \($0)" }, at: now) }
+    package func unloggedRejections(at now: Int) -> [String] {
+        guard let path = self.configured.clientCertificates?.crlFile else { return [] }
+        let reasons = self.current.withLockedValue { $0.revocations }?.rejections(at: now) ?? []
+        return self.logThrottle.withLockedValue { $0.due(reasons.map { "\(path): \($0)" }, at: now) }
     }
 
     /// Returns expiry warnings, except for ACME certificates, which renew automatically.
     package func expiryNotices(at now: Int) -> [String] {
-        let present = self.present.withLockedValue { $0 }
-        var notices = present.identities.prefix(self.configured.certificates.count)
-            .flatMap { ExpiryWarning.texts($0.files.certificate, $0.chain, at: now) }
+        let current = self.current.withLockedValue { $0 }
+        var notices = current.identities.prefix(self.configured.certificates.count)
+            .flatMap { ExpiryWarning.messages($0.files.certificate, $0.chain, at: now) }
         guard let clients = self.configured.clientCertificates else { return notices }
-        notices += ExpiryWarning.texts(clients.authorities, present.authorities, at: now)
-        let lists = present.revocations?.authorities ?? []
-        return notices + lists.compactMap { $0.notice(clients.revocations ?? "", at: now) }
+        notices += ExpiryWarning.messages(clients.caFile, current.caCertificates, at: now)
+        let lists = current.revocations?.caStatuses ?? []
+        return notices + lists.compactMap { $0.notice(clients.crlFile ?? "", at: now) }
     }
 
     /// The expiry of each CA's CRLs in Unix seconds, by CA name.
-    package var listEnds: [String: Int] {
-        let authorities = self.present.withLockedValue { $0.revocations }?.authorities ?? []
-        let ends = authorities.compactMap { authority in authority.end.map { (authority.name, $0) } }
+    package var crlExpiries: [String: Int] {
+        let caCertificates = self.current.withLockedValue { $0.revocations }?.caStatuses ?? []
+        let ends = caCertificates.compactMap { authority in authority.nextUpdate.map { (authority.name, $0) } }
         // A CRL without an expiry is always valid.
         return Dictionary(ends.filter { $0.1 < .max }, uniquingKeysWith: min)
     }
 
     /// Certificates in use, in the configuration's order.
-    package var identities: [TLSIdentity] { self.present.withLockedValue { $0.identities } }
+    package var identities: [TLSIdentity] { self.current.withLockedValue { $0.identities } }
 
     /// The listener's only certificate, or nil if SNI selects among several.
     package var onlyCertificate: NIOSSLCertificate? {
@@ -174,9 +174,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     ///
     /// Blocks.
     package func load() throws {
-        let before = self.present.withLockedValue { $0 }
+        let before = self.current.withLockedValue { $0 }
         let new = try Self.load(self.configured, self.issued, previous: before, isReusable: true)
-        self.present.withLockedValue { $0 = new }
+        self.current.withLockedValue { $0 = new }
     }
 
     /// The names that need an ACME certificate because no file or inline certificate covers them.
@@ -186,9 +186,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 
     private static func automaticNames(_ configured: Listener.TLS, beside files: ArraySlice<TLSIdentity>) -> [String] {
         let names = files.map(\.names) + configured.supplied.map(\.hosts)
-        guard !names.isEmpty, !configured.automatic.isEmpty else { return configured.automatic }
+        guard !names.isEmpty, !configured.acmeNames.isEmpty else { return configured.acmeNames }
         let covered = ServerNameIndex(names)
-        return configured.automatic.filter { together in
+        return configured.acmeNames.filter { together in
             CertificateJob.names(of: together).contains { name in
                 // A wildcard is not a host name, so compare it literally.
                 covered.index(for: name) == nil && !names.contains { $0.contains(name) }
@@ -205,7 +205,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         previous: Snapshot?,
         isReusable: Bool
     ) throws -> Snapshot {
-        let changes = issued.changes
+        let generation = issued.generation
         var identities: [TLSIdentity] = []
         for files in configured.certificates { identities.append(try TLSIdentity(files)) }
         identities += issued.identities(for: self.automaticNames(configured, beside: identities[...]))
@@ -224,60 +224,60 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             }
         }
         // The first certificate is the default. External sources may not have supplied any name yet.
-        if identities.isEmpty { identities += [issued.nameless].compactMap(\.self) }
+        if identities.isEmpty { identities += [issued.defaultPlaceholder].compactMap(\.self) }
         identities += named
-        let authorities = try configured.clientCertificates.map { try TLSIdentity.chain(of: $0.authorities) } ?? []
-        let revocations = try configured.clientCertificates.flatMap { try CRLStore($0, authorities) }
-        if var previous, isReusable, previous.authorities == authorities, previous.identities.count == identities.count,
+        let caCertificates = try configured.clientCertificates.map { try TLSIdentity.chain(of: $0.caFile) } ?? []
+        let revocations = try configured.clientCertificates.flatMap { try CRLStore($0, caCertificates) }
+        if var previous, isReusable, previous.caCertificates == caCertificates, previous.identities.count == identities.count,
             zip(previous.identities, identities).allSatisfy({ $0.isSame(as: $1) })
         {
-            previous.changes = changes
+            previous.generation = generation
             previous.revocations = revocations
             return previous
         }
-        let depth = configured.clientCertificates?.depth
+        let depth = configured.clientCertificates?.verifyDepth
         let known =
-            configured.refusesUnknownNames ? identities.map { $0.names + ($0.chain.first?.addresses ?? []) } : nil
-        let choice = identities.count > 1 ? CertificateSelector(identities, ciphers: configured.ciphers) : nil
-        var others: [Int: NIOSSLContext] = [:]
-        for place in choice?.alternatives ?? [] {
-            others[place] = try self.context(configured, identities: [identities[place]], authorities: authorities)
+            configured.rejectsUnknownNames ? identities.map { $0.names + ($0.chain.first?.addresses ?? []) } : nil
+        let selector = identities.count > 1 ? CertificateSelector(identities, ciphers: configured.ciphers) : nil
+        var alternateContexts: [Int: NIOSSLContext] = [:]
+        for index in selector?.alternatives ?? [] {
+            alternateContexts[index] = try self.context(configured, identities: [identities[index]], caCertificates: caCertificates)
         }
         return Snapshot(
             identities: identities,
             supplied: supplied,
-            authorities: authorities,
-            anchors: TrustAnchors(authorities, depth: depth),
-            quicAnchors: configured.offersHTTP3 && !authorities.isEmpty
-                ? TrustAnchors(authorities, isNeeded: true, depth: depth) : nil,
+            caCertificates: caCertificates,
+            anchors: TrustAnchors(caCertificates, depth: depth),
+            quicAnchors: configured.offersHTTP3 && !caCertificates.isEmpty
+                ? TrustAnchors(caCertificates, isNeeded: true, depth: depth) : nil,
             revocations: revocations,
-            context: try self.context(configured, identities: identities, authorities: authorities),
-            known: known.map { ServerNameIndex($0) },
-            choice: choice,
-            others: others,
-            changes: changes
+            context: try self.context(configured, identities: identities, caCertificates: caCertificates),
+            allowedNames: known.map { ServerNameIndex($0) },
+            selector: selector,
+            alternateContexts: alternateContexts,
+            generation: generation
         )
     }
 
     private static func context(
         _ configured: Listener.TLS,
         identities: [TLSIdentity],
-        authorities: [NIOSSLCertificate]
+        caCertificates: [NIOSSLCertificate]
     ) throws -> NIOSSLContext {
         guard let first = identities.first else { throw TLSFileError("", "a listener needs a certificate") }
         var tls = TLSConfiguration.makeServerConfiguration(
             certificateChain: first.sources,
             privateKey: .privateKey(first.key)
         )
-        tls.minimumTLSVersion = configured.minimum.version
+        tls.minimumTLSVersion = configured.minimumVersion.version
         tls.cipherSuites = configured.ciphers.joined(separator: ":")
         tls.curves = TLSSettings.curves
         // In order of preference.
         let protocols = configured.offersHTTP2 ? ["h2", "http/1.1"] : ["http/1.1"]
-        tls.applicationProtocols = configured.carriesStreams ? configured.protocols : protocols
+        tls.applicationProtocols = configured.carriesRawTCP ? configured.protocols : protocols
         if let clients = configured.clientCertificates {
             tls.certificateVerification = clients.areRequired ? .noHostnameVerification : .optionalVerification
-            tls.trustRoots = .certificates(authorities)
+            tls.trustRoots = .certificates(caCertificates)
             tls.sendCANameList = true
         }
         if identities.count > 1 {
@@ -289,7 +289,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
                 return override
             }
             tls.sslContextCallback = { asked, promise in
-                let index = names.place(for: asked.serverHostname)
+                let index = names.indexOrDefault(for: asked.serverHostname)
                 promise.succeed(index == 0 ? .noChanges : overrides[index])
             }
         }
@@ -300,7 +300,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 extension Listener.TLS {
     fileprivate var files: [String] {
         self.certificates.flatMap { [$0.certificate, $0.key] }
-            + [self.clientCertificates?.authorities, self.clientCertificates?.revocations].compactMap(\.self)
+            + [self.clientCertificates?.caFile, self.clientCertificates?.crlFile].compactMap(\.self)
     }
 }
 
@@ -322,8 +322,8 @@ extension MinimumTLSVersion {
 
 extension TrustAnchors {
     /// Returns nil if NIOSSL can verify against these CAs itself, unless `isNeeded`.
-    convenience init?(_ authorities: [NIOSSLCertificate], isNeeded: Bool = false, depth: Int?) {
-        self.init(authorities.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded, depth: depth)
+    convenience init?(_ caCertificates: [NIOSSLCertificate], isNeeded: Bool = false, depth: Int?) {
+        self.init(caCertificates.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded, depth: depth)
     }
 
     /// Whether the chain's leaf certificate is currently valid and trusted.
@@ -335,9 +335,9 @@ extension TrustAnchors {
 
 /// A listener's requirements for client certificates.
 package struct ClientTrust: Sendable, Equatable {
-    let authorities: [NIOSSLCertificate]
+    let caCertificates: [NIOSSLCertificate]
     /// A digest of the revoked certificates; empty without CRLs.
-    let revoked: [UInt8]
+    let crlDigest: [UInt8]
     let areRequired: Bool
     var depth: Int?
 }

@@ -11,19 +11,19 @@ extension CRLStore {
 
     /// Loads a listener's CRL file, or returns nil if none is configured; blocks.
     init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFileError) {
-        guard let path = clients.revocations else { return nil }
-        try self.init(path: path, authorities, of: clients.authorities)
+        guard let path = clients.crlFile else { return nil }
+        try self.init(path: path, authorities, of: clients.caFile)
     }
 
     private init(path: String, _ authorities: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
         let content = try FileContent(path: path, sizeMax: Self.sizeMax)
-        do throws(Fault) {
+        do throws(LoadError) {
             try self.init(content.bytes, of: authorities.compactMap { try? $0.toDERBytes() })
         } catch {
             switch error {
-            case .noList:
+            case .invalidCRL:
                 throw TLSFileError(path, "contains no CRL; use PEM (X509 CRL) or DER format")
-            case .stranger(let issuer):
+            case .unknownIssuer(let issuer):
                 let remedy = "add that CA's certificate to the file"
                 throw TLSFileError(path, "no CA in \(file) signed the CRL of \(issuer); \(remedy)")
             }
@@ -39,41 +39,41 @@ extension CRLStore {
         // Errors in the CA file are reported when that file is checked.
         guard let authorities = try? TLSIdentity.chain(of: file) else { return [] }
         let lists = try Self(path: path, authorities, of: file)
-        return lists.authorities.flatMap { authority in
-            let limits = authority.limits.map { limit in
+        return lists.caStatuses.flatMap { authority in
+            let limits = authority.limitations.map { limit in
                 FileProblem(
                     "\(path): a CRL of \(authority.name) \(limit.text), so it is not a full CRL",
                     isWarning: true
                 )
             }
-            let refusal = authority.refusal(at: now).map { reason in
-                FileProblem("\(path): \(reason)", isWarning: !isStrict || authority.end == nil)
+            let rejection = authority.rejection(at: now).map { reason in
+                FileProblem("\(path): \(reason)", isWarning: !isStrict || authority.nextUpdate == nil)
             }
-            return limits + [refusal].compactMap(\.self)
+            return limits + [rejection].compactMap(\.self)
         }
     }
 
     /// Returns the reasons why all clients of some CA are rejected at `now`, in Unix seconds.
-    func refusals(at now: Int) -> [String] {
-        self.authorities.filter { !$0.isUnasked }.compactMap { $0.refusal(at: now) }
+    func rejections(at now: Int) -> [String] {
+        self.caStatuses.filter { !$0.isUnchecked }.compactMap { $0.rejection(at: now) }
     }
 }
 
 extension CRLStore.CAStatus {
     /// Returns why all clients of this CA are rejected, or nil if they are not.
-    fileprivate func refusal(at now: Int) -> String? {
-        guard self.end ?? 0 < now else { return nil }
-        if self.isUnasked {
+    fileprivate func rejection(at now: Int) -> String? {
+        guard self.nextUpdate ?? 0 < now else { return nil }
+        if self.isUnchecked {
             return
                 "there is no CRL of \(self.name), so revoked intermediate CAs go undetected; add its latest CRL"
         }
-        let fault =
-            if let end = self.end {
-                "the CRL of \(self.name) expired on \(UTCDateFormat.text(end))"
+        let problem =
+            if let end = self.nextUpdate {
+                "the CRL of \(self.name) expired on \(UTCDateFormat.format(end))"
             } else {
-                "there is no \(self.limits.isEmpty ? "" : "full ")CRL of \(self.name)"
+                "there is no \(self.limitations.isEmpty ? "" : "full ")CRL of \(self.name)"
             }
-        return "\(fault), so its clients are rejected; add its latest CRL"
+        return "\(problem), so its clients are rejected; add its latest CRL"
     }
 }
 
@@ -81,12 +81,12 @@ extension CRLStore.Limitation {
     /// Describes how the CRL's scope is limited.
     fileprivate var text: String {
         switch self {
-        case .changes: "lists only changes since an earlier one (delta)"
-        case .authorities: "covers only CA certificates"
+        case .delta: "lists only changes since an earlier one (delta)"
+        case .onlyCACerts: "covers only CA certificates"
         case .clients: "covers only end-entity certificates"
-        case .attributes: "covers only attribute certificates"
-        case .reasons: "covers only some revocation reasons"
-        case .points: "covers only certificates that name its distribution point"
+        case .onlyAttributeCerts: "covers only attribute certificates"
+        case .onlySomeReasons: "covers only some revocation reasons"
+        case .distributionPoint: "covers only certificates that name its distribution point"
         case .unknown(let identifier): "has an unsupported critical extension (\(identifier))"
         }
     }

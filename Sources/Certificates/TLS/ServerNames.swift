@@ -6,7 +6,7 @@ struct ServerNameIndex: Sendable, Equatable {
     /// Indices by what follows `*.` in a wildcard.
     private var wildcards: [String: Int] = [:]
     /// The first certificate for an IP address, used for clients that send no SNI.
-    private var unnamed: Int?
+    private var addressIndex: Int?
 
     /// Takes each certificate's lowercase names.
     ///
@@ -18,17 +18,17 @@ struct ServerNameIndex: Sendable, Equatable {
                     let suffix = String(name.dropFirst(2))
                     self.wildcards[suffix] = self.wildcards[suffix] ?? index
                 } else {
-                    if self.unnamed == nil, IPAddress(name) != nil { self.unnamed = index }
+                    if self.addressIndex == nil, IPAddress(name) != nil { self.addressIndex = index }
                     self.exact[name] = self.exact[name] ?? index
                 }
             }
         }
     }
 
-    var hasAddress: Bool { self.unnamed != nil }
+    var hasAddress: Bool { self.addressIndex != nil }
 
     /// Returns the certificate index for an optional SNI name, falling back to the first certificate.
-    func place(for name: String?) -> Int { (name.map { self.index(for: $0) } ?? self.unnamed) ?? 0 }
+    func indexOrDefault(for name: String?) -> Int { (name.map { self.index(for: $0) } ?? self.addressIndex) ?? 0 }
 
     /// Returns the index of the certificate that covers `name`, if any.
     ///

@@ -6,8 +6,8 @@ package enum SubjectFormatter {
     private static let sizeMax = 4_096
 
     /// Returns the subject of a DER certificate, or an empty string if it is malformed.
-    package static func text(der: [UInt8]) -> String {
-        guard let certificate = DERReader(der[...]).next(tag: 0x30), let fields = DERReader(certificate).next(tag: 0x30)
+    package static func format(der: [UInt8]) -> String {
+        guard let certificate = DERReader(der[...]).peek(tag: 0x30), let fields = DERReader(certificate).peek(tag: 0x30)
         else { return "" }
         var reader = DERReader(fields)
         // RFC 5280 section 4.1: version, serial number, algorithm, issuer, validity, subject.
@@ -20,7 +20,7 @@ package enum SubjectFormatter {
             var attributes: [String] = []
             var reader = DERReader(relative)
             while let attribute = reader.take(tag: 0x30) {
-                guard let text = self.text(ofAttribute: attribute) else { return "" }
+                guard let text = self.format(ofAttribute: attribute) else { return "" }
                 attributes.append(text)
             }
             parts.append(attributes.reversed().joined(separator: "+"))
@@ -33,11 +33,11 @@ package enum SubjectFormatter {
         return String(decoding: cut[..<end], as: UTF8.self)
     }
 
-    private static func text(ofAttribute attribute: ArraySlice<UInt8>) -> String? {
+    private static func format(ofAttribute attribute: ArraySlice<UInt8>) -> String? {
         var reader = DERReader(attribute)
         guard let type = reader.take(tag: 0x06) else { return nil }
         let (identifier, whole) = (DERReader.dotted(type), reader.rest)
-        guard let name = self.known[identifier], let tag = whole.first, let value = reader.take(tag: tag),
+        guard let name = self.attributeNames[identifier], let tag = whole.first, let value = reader.take(tag: tag),
             let text = self.string(value, tag: tag)
         else {
             let digits = whole.map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }
@@ -87,7 +87,7 @@ package enum SubjectFormatter {
     }
 
     /// Names of attributes by object identifier, as OpenSSL has them; others are written as numbers.
-    private static let known = [
+    private static let attributeNames = [
         "2.5.4.3": "CN", "2.5.4.4": "SN", "2.5.4.5": "serialNumber", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST",
         "2.5.4.9": "street", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.12": "title", "2.5.4.13": "description",
         "2.5.4.15": "businessCategory", "2.5.4.16": "postalAddress", "2.5.4.17": "postalCode",

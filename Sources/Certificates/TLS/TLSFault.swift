@@ -4,15 +4,15 @@ import Glibc
 package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible {
     let file: String
     /// A one-line message without the file name.
-    let text: String
+    let message: String
 
-    package init(_ file: String, _ text: String) {
+    package init(_ file: String, _ message: String) {
         self.file = file
-        self.text = text
+        self.message = message
     }
 
     /// The file name followed by the message.
-    package var description: String { "\(self.file): \(self.text)" }
+    package var description: String { "\(self.file): \(self.message)" }
 
     /// Returns the error, with a remedy, for a failed read with this errno.
     static func unreadable(_ file: String, _ code: CInt) -> TLSFileError {
@@ -30,7 +30,7 @@ package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible
 /// Formats dates in UTC for messages.
 enum UTCDateFormat {
     /// Formats Unix seconds like `2026-11-26 00:12 UTC`.
-    static func text(_ seconds: Int) -> String {
+    static func format(_ seconds: Int) -> String {
         var seconds = time_t(seconds)
         var parts = tm()
         gmtime_r(&seconds, &parts)

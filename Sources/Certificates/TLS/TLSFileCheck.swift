@@ -18,19 +18,19 @@ package enum TLSFileValidator {
         do throws(TLSFileError) {
             switch file {
             case .certificate(let path):
-                return try self.faults(of: path, now: now, isStrict: isStrict)
-                    + self.orderFaults(of: path, isStrict: isStrict)
-            case .authorities(let path):
-                return try self.faults(of: path, now: now, isStrict: false)
-            case .revocations(let path, let authorities):
+                return try self.validityProblems(of: path, now: now, isStrict: isStrict)
+                    + self.chainOrderProblems(of: path, isStrict: isStrict)
+            case .caFile(let path):
+                return try self.validityProblems(of: path, now: now, isStrict: false)
+            case .crlFile(let path, let authorities):
                 return try CRLStore.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
             case .suppliedCertificate(let supplied):
                 return self.problems(of: supplied, now: now)
             case .suppliedTrust(let supplied):
                 _ = try (supplied.identity, supplied.anchors)
                 return []
-            case .addresses, .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .page, .users, .tokenKeys,
-                .passwordHash, .folder, .map:
+            case .blocklist, .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .errorPage, .users, .jwks,
+                .passwordHash, .directory, .map:
                 return []
             case .key(let path, let certificate):
                 // Errors in the certificate are reported when its file is checked.
@@ -39,7 +39,7 @@ package enum TLSFileValidator {
                     return []
                 }
                 _ = try TLSIdentity(CertificateFiles(certificate: certificate, key: path))
-                return FileStamp(path: path)?.isReadableByAll == true
+                return FileStamp(path: path)?.isWorldReadable == true
                     ? [FileProblem("\(path): private key is world-readable; run chmod o-r on it", isWarning: true)]
                     : []
             }
@@ -49,18 +49,18 @@ package enum TLSFileValidator {
     }
 
     /// Checks the validity period of each certificate in a file.
-    private static func faults(of path: String, now: Int, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
+    private static func validityProblems(of path: String, now: Int, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
         let chain = try TLSIdentity.chain(of: path)
         var problems: [FileProblem] = []
         for (index, certificate) in chain.enumerated() {
-            guard let text = certificate.ageFault(path, at: now)?.text else { continue }
+            guard let text = certificate.validityError(path, at: now)?.message else { continue }
             problems.append(FileProblem("\(chain.name(of: index, in: path)): \(text)", isWarning: !isStrict))
         }
         return problems
     }
 
     /// Checks that a chain starts with the leaf and that each certificate is followed by its issuer.
-    private static func orderFaults(of path: String, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
+    private static func chainOrderProblems(of path: String, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
         let chain = try TLSIdentity.chain(of: path)
         let issuers = chain.map(\.issuerName)
         // The leaf is the one that has issued none of the others.
@@ -88,8 +88,8 @@ package enum TLSFileValidator {
 
 extension NIOSSLCertificate {
     /// Returns an error if the certificate is expired or not yet valid.
-    fileprivate func ageFault(_ path: String, at now: Int) -> TLSFileError? {
-        TLSIdentity.fault(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
+    fileprivate func validityError(_ path: String, at now: Int) -> TLSFileError? {
+        TLSIdentity.validityError(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
     }
 }
 

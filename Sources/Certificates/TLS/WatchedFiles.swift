@@ -20,7 +20,7 @@ package protocol ExpiringFiles: WatchedFiles {
 package struct FileWatch: Sendable {
     fileprivate var stamps: [String: FileStamp?]
     /// Whether the last check found a change that could not be used, and that was not reported so far.
-    fileprivate var untold = false
+    fileprivate var hasUnreportedError = false
     /// Whether the loaded state is older than the files.
     fileprivate var isStale = false
 
@@ -29,7 +29,7 @@ package struct FileWatch: Sendable {
     }
 
     /// Checks all files again; returns whether one has changed.
-    fileprivate mutating func look() -> Bool {
+    fileprivate mutating func poll() -> Bool {
         var isChanged = false
         for path in self.stamps.keys {
             let stamp = FileStamp(path: path)
@@ -46,11 +46,11 @@ package struct FileWatch: Sendable {
 package enum FileChange: Equatable {
     case none
     /// The files were reloaded.
-    case taken
+    case reloaded
     /// The files are invalid and the previous state stays in use.
     ///
     /// Reported once per change.
-    case refused(String)
+    case rejected(String)
 }
 
 extension WatchedFiles {
@@ -59,21 +59,21 @@ extension WatchedFiles {
     /// A certificate and its key are rarely replaced atomically, so an error is reported only if it persists until the
     /// next check. Every check retries after an error, since its cause may go away without the files changing.
     package func refresh() -> FileChange {
-        let (isChanged, isStale) = self.watch.withLockedValue { watch in (watch.look(), watch.isStale) }
+        let (isChanged, isStale) = self.watch.withLockedValue { watch in (watch.poll(), watch.isStale) }
         guard isChanged || isStale else { return .none }
         do {
             try self.load()
             self.watch.withLockedValue { watch in
                 watch.isStale = false
-                watch.untold = false
+                watch.hasUnreportedError = false
             }
-            return .taken
+            return .reloaded
         } catch {
             return self.watch.withLockedValue { watch in
-                let isNews = !isChanged && watch.untold
+                let shouldReport = !isChanged && watch.hasUnreportedError
                 watch.isStale = true
-                watch.untold = isChanged
-                return isNews ? .refused("\(error)") : .none
+                watch.hasUnreportedError = isChanged
+                return shouldReport ? .rejected("\(error)") : .none
             }
         }
     }

@@ -9,20 +9,20 @@ struct LocalGossipAddresses: Sendable {
     /// The address at which others reach this node.
     let advertised: PeerAddress
     /// The advertised address of the other IP version, if any.
-    let second: PeerAddress?
+    let secondary: PeerAddress?
     /// Why ``advertised`` was chosen.
-    let grounds: SelectionReason
+    let reason: SelectionReason
 
     /// The reasons to choose an address, from the weakest to the strongest.
     enum SelectionReason: Comparable {
         /// The source address of the default route, or the fallback on a host without a network.
         case defaultRoute
         /// The address of a seed on this host.
-        case ownSeed
+        case localSeed
         /// The source address of the route to a seed on another host.
-        case wayToSeed
+        case routeToSeed
         /// The address is set in the configuration.
-        case given
+        case configured
     }
 
     /// Chooses the addresses for a bound socket, or returns nil if there is none to advertise.
@@ -32,59 +32,59 @@ struct LocalGossipAddresses: Sendable {
         bound: SocketAddress,
         advertise: SocketAddress?,
         seeds: [PeerAddress],
-        isHere: (PeerAddress) -> Bool = { $0.isLoopback }
+        isOnThisHost: (PeerAddress) -> Bool = { $0.isLoopback }
     ) {
         self.bound = bound
         let port = UInt16(clamping: bound.port ?? 0)
         if let advertise {
             guard let address = Self.withPort(advertise, port) else { return nil }
             self.advertised = address
-            self.second = nil
-            self.grounds = .given
+            self.secondary = nil
+            self.reason = .configured
             return
         }
         if let address = PeerAddress(bound), !address.isUnspecified {
             self.advertised = address
-            self.second = nil
-            self.grounds = .given
+            self.secondary = nil
+            self.reason = .configured
             return
         }
         let isIPv4 = bound.protocol == .inet
         let sources = { (seeds: [PeerAddress]) in
             Self.sources(towards: seeds, port: port, isIPv4: isIPv4).first { !$0.isLoopback }
         }
-        if let address = sources(seeds.filter { !isHere($0) }) {
+        if let address = sources(seeds.filter { !isOnThisHost($0) }) {
             self.advertised = address
-            self.grounds = .wayToSeed
-        } else if let address = sources(seeds.filter(isHere)) {
+            self.reason = .routeToSeed
+        } else if let address = sources(seeds.filter(isOnThisHost)) {
             self.advertised = address
-            self.grounds = .ownSeed
-        } else if let address = Self.sourceToAnywhere(port: port, isIPv4: isIPv4) {
+            self.reason = .localSeed
+        } else if let address = Self.defaultRouteSource(port: port, isIPv4: isIPv4) {
             self.advertised = address
-            self.grounds = .defaultRoute
+            self.reason = .defaultRoute
         } else {
             return nil
         }
         guard !isIPv4, !self.advertised.isLoopback else {
-            self.second = nil
+            self.secondary = nil
             return
         }
         let isFirstIPv4 = self.advertised.isIPv4
-        let others = seeds.filter { !isHere($0) && $0.isIPv4 != isFirstIPv4 }
-        self.second =
+        let others = seeds.filter { !isOnThisHost($0) && $0.isIPv4 != isFirstIPv4 }
+        self.secondary =
             Self.sources(towards: others, port: port, isIPv4: false).first { !$0.isLoopback && !$0.isLinkLocal }
             ?? HostAddress.sibling(of: self.advertised, among: HostAddress.all())
     }
 
-    init(bound: SocketAddress, advertised: PeerAddress, second: PeerAddress? = nil, grounds: SelectionReason) {
+    init(bound: SocketAddress, advertised: PeerAddress, secondary: PeerAddress? = nil, reason: SelectionReason) {
         self.bound = bound
         self.advertised = advertised
-        self.second = second
-        self.grounds = grounds
+        self.secondary = secondary
+        self.reason = reason
     }
 
     /// All addresses to advertise; older releases know the first only.
-    var all: [PeerAddress] { [self.advertised] + [self.second].compactMap { $0 } }
+    var all: [PeerAddress] { [self.advertised] + [self.secondary].compactMap { $0 } }
 
     /// The advertised addresses, formatted for display.
     var text: String { self.all.map(\.text).joined(separator: ", ") }
@@ -101,14 +101,14 @@ struct LocalGossipAddresses: Sendable {
     /// A host may have several suitable addresses, and members should not flap between them.
     func keeping(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
         let isLost = before.isLost(among: hostAddresses)
-        let first = (isLost ? self.advertised.isLoopback : self.grounds <= before.grounds) ? before : self
+        let first = (isLost ? self.advertised.isLoopback : self.reason <= before.reason) ? before : self
         // The second address must be of the other IP version than the first.
-        let kept = [before.second, before.advertised].compactMap { $0 }.filter { hostAddresses.contains($0.bytes) }
+        let kept = [before.secondary, before.advertised].compactMap { $0 }.filter { hostAddresses.contains($0.bytes) }
         return LocalGossipAddresses(
             bound: self.bound,
             advertised: first.advertised,
-            second: (kept + self.all).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },
-            grounds: first.grounds
+            secondary: (kept + self.all).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },
+            reason: first.reason
         )
     }
 
@@ -121,7 +121,7 @@ struct LocalGossipAddresses: Sendable {
     private var isWildcard: Bool { PeerAddress(self.bound)?.isUnspecified ?? true }
 
     /// Whether an address can be sent to from the socket.
-    func canReach(_ address: PeerAddress) -> Bool { self.versions.reach(address) }
+    func canReach(_ address: PeerAddress) -> Bool { self.versions.canReach(address) }
 
     /// The address to pass to the socket for sending to a member; nil when the socket cannot reach it.
     func target(_ address: PeerAddress) -> SocketAddress? {
@@ -129,7 +129,7 @@ struct LocalGossipAddresses: Sendable {
         return self.bound.protocol == .inet6 ? address.mappedSocketAddress : address.socketAddress
     }
 
-    func isOwn(_ address: PeerAddress, hostAddresses: Set<[UInt8]>) -> Bool {
+    func isLocal(_ address: PeerAddress, hostAddresses: Set<[UInt8]>) -> Bool {
         if self.all.contains(address) || address == PeerAddress(self.bound) { return true }
         guard self.isWildcard, self.bound.port == Int(address.port) else { return false }
         return address.isLoopback || hostAddresses.contains(address.bytes)
@@ -144,7 +144,7 @@ struct LocalGossipAddresses: Sendable {
     }
 
     /// The source address of the default route; the loopback address on a host without any network.
-    private static func sourceToAnywhere(port: UInt16, isIPv4: Bool) -> PeerAddress? {
+    private static func defaultRouteSource(port: UInt16, isIPv4: Bool) -> PeerAddress? {
         // Addresses reserved for documentation (RFC 5737, RFC 3849): the default route leads there, and nothing is sent to them.
         let elsewhere = [
             PeerAddress(bytes: [192, 0, 2, 1], port: 1),

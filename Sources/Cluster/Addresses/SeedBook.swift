@@ -34,7 +34,7 @@ struct SeedTable: Sendable {
     /// The addresses of this host's interfaces, as of the last lookup.
     private(set) var hostAddresses: Set<[UInt8]> = []
     /// Seeds' addresses that this host has had: they still count as its own while their interface is down.
-    private var ownSeeds: Set<[UInt8]> = []
+    private var localSeeds: Set<[UInt8]> = []
 
     init(_ seeds: [ClusterSettings.Seed]) {
         self.seeds = Array(seeds.prefix(ClusterSettings.seedsMax))
@@ -82,10 +82,10 @@ struct SeedTable: Sendable {
     /// Applies a lookup result and returns the seeds that failed to resolve.
     ///
     /// These keep their previous addresses.
-    mutating func receive(_ findings: LookupResult, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
-        self.hostAddresses = findings.hostAddresses
+    mutating func receive(_ lookup: LookupResult, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
+        self.hostAddresses = lookup.hostAddresses
         var missing: [(seed: ClusterSettings.Seed, reason: String)] = []
-        for (index, result) in findings.addresses.enumerated() where index < self.known.count {
+        for (index, result) in lookup.addresses.enumerated() where index < self.known.count {
             switch result {
             case .success(let addresses):
                 self.known[index] = addresses
@@ -96,31 +96,31 @@ struct SeedTable: Sendable {
                 self.failures[index] = Failure(reason: failure.text, since: self.failures[index]?.since ?? now)
             }
         }
-        self.ownSeeds.formIntersection(self.found.map(\.bytes))
-        self.ownSeeds.formUnion(self.found.map(\.bytes).filter { self.hostAddresses.contains($0) })
+        self.localSeeds.formIntersection(self.found.map(\.bytes))
+        self.localSeeds.formUnion(self.found.map(\.bytes).filter { self.hostAddresses.contains($0) })
         return missing
     }
 
-    func isHere(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.ownSeeds.contains(seed.bytes) }
+    func isOnThisHost(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.localSeeds.contains(seed.bytes) }
 
     /// The seed addresses to contact, excluding this node's own and those that its socket cannot reach.
-    func addresses(for own: LocalGossipAddresses) -> [PeerAddress] {
+    func addresses(for local: LocalGossipAddresses) -> [PeerAddress] {
         var addresses: [PeerAddress] = []
         for address in self.found where addresses.count < ClusterSettings.seedsMax {
-            guard !address.isUnspecified, own.canReach(address), !addresses.contains(address),
-                !own.isOwn(address, hostAddresses: self.hostAddresses)
+            guard !address.isUnspecified, local.canReach(address), !addresses.contains(address),
+                !local.isLocal(address, hostAddresses: self.hostAddresses)
             else { continue }
             addresses.append(address)
         }
-        if addresses.isEmpty, self.isIncomplete || self.isOutOfReach(from: own) {
+        if addresses.isEmpty, self.isIncomplete || self.isUnreachable(from: local) {
             return [Self.unknown].compactMap { $0 }
         }
         return addresses
     }
 
     /// Whether the node's socket cannot send to any of the seeds, such as an IPv4 socket when all seeds have IPv6 addresses.
-    func isOutOfReach(from own: LocalGossipAddresses) -> Bool {
+    func isUnreachable(from local: LocalGossipAddresses) -> Bool {
         let found = self.found.filter { !$0.isUnspecified }
-        return !found.isEmpty && !found.contains { own.canReach($0) }
+        return !found.isEmpty && !found.contains { local.canReach($0) }
     }
 }

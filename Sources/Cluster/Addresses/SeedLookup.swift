@@ -14,9 +14,9 @@ final class SeedLookup: Sendable {
         /// The interval while a seed has never resolved or the node has not joined.
         var eagerInterval = Duration.seconds(3)
         /// How long a seed must keep failing before it is reported, since other nodes may still be starting.
-        var patience = Duration.seconds(10)
+        var gracePeriod = Duration.seconds(10)
         /// Performs the lookup; blocks.
-        var find: @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult = { SeedTable.lookUp($0) }
+        var resolve: @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult = { SeedTable.lookUp($0) }
     }
 
     private struct State {
@@ -60,10 +60,10 @@ final class SeedLookup: Sendable {
             promise.fail(ClusterError.ended)
             return promise.futureResult
         }
-        let find = self.settings.find
+        let resolve = self.settings.resolve
         Self.resolvers.submit { poolState in
             guard case .active = poolState else { return self.end(id, .failure(ClusterError.ended)) }
-            self.end(id, .success(find(seeds)))
+            self.end(id, .success(resolve(seeds)))
         }
         return promise.futureResult
     }

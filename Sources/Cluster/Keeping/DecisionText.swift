@@ -18,16 +18,16 @@ struct OverrideFileContents: Equatable, Sendable {
         /// The checksum does not match.
         case damaged
         /// The file is intact but uses a newer release's format.
-        case later
+        case newerFormat
     }
 
-    var decisions: [BackendOverride] = []
+    var overrides: [BackendOverride] = []
     /// Lines that only a later release understands; they are written again as they are.
-    var otherLines: [[UInt8]] = []
+    var unknownLines: [[UInt8]] = []
 
-    init(_ decisions: [BackendOverride] = [], otherLines: [[UInt8]] = []) {
-        self.decisions = decisions
-        self.otherLines = otherLines
+    init(_ overrides: [BackendOverride] = [], unknownLines: [[UInt8]] = []) {
+        self.overrides = overrides
+        self.unknownLines = unknownLines
     }
 
     /// Reads a file with overrides of this kind.
@@ -38,12 +38,12 @@ struct OverrideFileContents: Equatable, Sendable {
         let last = lines.count - 2
         let body = Array(bytes[..<lines[last].startIndex])
         guard Array(lines[last]) == Array("end \(last - 1) \(Self.checksum(body))".utf8) else { throw .damaged }
-        guard Array(lines[0]) == Array(Self.heading(kind).utf8) else { throw .later }
+        guard Array(lines[0]) == Array(Self.heading(kind).utf8) else { throw .newerFormat }
         for line in lines[1..<last] {
-            if let decision = Self.decision(line, kind) {
-                self.decisions.append(decision)
+            if let backendOverride = Self.backendOverride(line, kind) {
+                self.overrides.append(backendOverride)
             } else {
-                self.otherLines.append(Array(line))
+                self.unknownLines.append(Array(line))
             }
         }
     }
@@ -53,33 +53,33 @@ struct OverrideFileContents: Equatable, Sendable {
     /// All overrides must be of the given kind.
     func bytes(_ kind: BackendOverride.Kind) -> [UInt8] {
         var text = Array("\(Self.heading(kind))\n".utf8)
-        for decision in self.decisions {
-            let (subject, code) = (decision.subject, decision.code)
+        for backendOverride in self.overrides {
+            let (subject, code) = (backendOverride.subject, backendOverride.code)
             let fields = [
-                kind.choices[Int(code.choice)], code.number.map { String($0) } ?? Self.dash,
-                "\(decision.time.milliseconds).\(decision.time.counter)",
-                decision.expiry.map { String($0) } ?? Self.dash,
-                PercentEncoding.encode(decision.origin), PercentEncoding.encode(subject.pool),
+                kind.keywords[Int(code.tag)], code.number.map { String($0) } ?? Self.dash,
+                "\(backendOverride.time.milliseconds).\(backendOverride.time.counter)",
+                backendOverride.expiry.map { String($0) } ?? Self.dash,
+                PercentEncoding.encode(backendOverride.origin), PercentEncoding.encode(subject.pool),
                 PercentEncoding.encode(subject.backend),
             ]
             text += Array(fields.joined(separator: " ").utf8) + [UInt8(ascii: "\n")]
         }
-        for line in self.otherLines { text += line + [UInt8(ascii: "\n")] }
-        let count = self.decisions.count + self.otherLines.count
+        for line in self.unknownLines { text += line + [UInt8(ascii: "\n")] }
+        let count = self.overrides.count + self.unknownLines.count
         return text + Array("end \(count) \(Self.checksum(text))\n".utf8)
     }
 
     private static func heading(_ kind: BackendOverride.Kind) -> String { "apus \(kind.rawValue) 1" }
 
-    private static func decision(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
+    private static func backendOverride(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
         let fields = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self) }
-        guard fields.count == 7, let choice = kind.choices.firstIndex(of: fields[0]),
+        guard fields.count == 7, let choice = kind.keywords.firstIndex(of: fields[0]),
             let number = Self.number(fields[1], UInt32.self), let time = Self.time(fields[2]),
             let expiry = Self.number(fields[3], UInt64.self), let origin = PercentEncoding.decode(fields[4]),
             let pool = PercentEncoding.decode(fields[5]), let backend = PercentEncoding.decode(fields[6])
         else { return nil }
-        let code = BackendOverride.WireValue(choice: UInt8(choice), number: number)
+        let code = BackendOverride.WireValue(tag: UInt8(choice), number: number)
         return BackendOverride(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)
     }
 
@@ -106,5 +106,5 @@ struct OverrideFileContents: Equatable, Sendable {
 
 extension BackendOverride.Kind {
     /// The keyword for each ``BackendOverride/WireValue/tag``.
-    fileprivate var choices: [String] { self == .override ? ["weight", "drain"] : ["add", "remove"] }
+    fileprivate var keywords: [String] { self == .override ? ["weight", "drain"] : ["add", "remove"] }
 }

@@ -12,13 +12,13 @@ final class StateDirectoryLock: Sendable {
         self.path = path
     }
 
-    deinit { self.end() }
+    deinit { self.release() }
 
     /// Takes a shared lock on the directory, using blocking I/O.
     ///
     /// - Returns: Whether another running node already uses the directory. False if the system cannot tell.
-    func begin() -> Bool {
-        self.end()
+    func acquire() -> Bool {
+        self.release()
         let descriptor = open(self.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { return false }
         let isShared = flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK
@@ -29,7 +29,7 @@ final class StateDirectoryLock: Sendable {
         return isShared
     }
 
-    func end() {
+    func release() {
         self.descriptor.withLock { descriptor in
             if let descriptor { close(descriptor) }
             descriptor = nil

@@ -7,9 +7,9 @@ extension KeyFile {
     package static func read(at path: String) throws(KeyFileError) -> KeyRing {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, sizeMax: Self.sizeMax).bytes
+            bytes = try FileContents(path: path, maxSize: Self.sizeMax).bytes
         } catch {
-            throw KeyFileError(file: path, faults: [.init(line: nil, problem: Self.problem(error))])
+            throw KeyFileError(file: path, issues: [.init(line: nil, problem: Self.problem(error))])
         }
         return try self.read(bytes, file: path)
     }
@@ -18,22 +18,22 @@ extension KeyFile {
     ///
     /// This call blocks. If several processes race, all use the first one's file. `generator` must be cryptographically
     /// secure.
-    package static func readOrMake(
+    package static func readOrCreate(
         at path: String,
         using generator: inout some RandomNumberGenerator
     ) throws(KeyFileError) -> KeyRing {
         if access(path, F_OK) != 0, errno == ENOENT {
             do throws(FileOperations.Failure) {
-                let text = "# Signs sticky cookies.\n\(ClusterKey.newText(using: &generator))\n"
-                try FileOperations.make(path, with: Array(text.utf8))
+                let text = "# Signs sticky cookies.\n\(ClusterKey.generateBase64(using: &generator))\n"
+                try FileOperations.createIfMissing(path, with: Array(text.utf8))
             } catch {
-                throw KeyFileError(file: path, faults: [.init(line: nil, problem: .unreadable(error.text))])
+                throw KeyFileError(file: path, issues: [.init(line: nil, problem: .unreadable(error.text))])
             }
         }
         return try self.read(at: path)
     }
 
     private static func problem(_ failure: FileReadError) -> KeyFileError.Problem {
-        if case .system = failure { .unreadable(failure.text) } else { .noFile(failure.text) }
+        if case .system = failure { .unreadable(failure.text) } else { .notRegularFile(failure.text) }
     }
 }

@@ -24,11 +24,11 @@ struct DeduplicatingLog {
         /// A name could not be looked up.
         case lookup
         /// The socket's address cannot reach any seed.
-        case reach
+        case seedsUnreachable
         /// Overrides could not be saved.
-        case keeping
+        case persistence
         /// The node starts again with a later epoch, or cannot.
-        case rebirth
+        case epochChange
         case socket
     }
 
@@ -48,7 +48,7 @@ struct DeduplicatingLog {
     }
 
     /// Logs a message, or only counts it if its kind was logged before.
-    mutating func say(
+    mutating func write(
         _ kind: Kind,
         _ level: Logger.Level,
         _ message: Logger.Message,
@@ -68,9 +68,9 @@ struct DeduplicatingLog {
     }
 
     /// Logs that overrides could not be written, for this reason.
-    mutating func sayNotKept(_ reason: String, now: Duration) {
-        self.say(
-            .keeping,
+    mutating func logSaveFailure(_ reason: String, now: Duration) {
+        self.write(
+            .persistence,
             .error,
             "cannot save overrides: recent changes will be lost on restart",
             ["reason": "\(reason)"],
@@ -89,9 +89,9 @@ struct DeduplicatingLog {
 
     /// The kind to count a message as: without its source, if too many sources are logged separately.
     private func bounded(_ kind: Kind) -> Kind {
-        guard case .dropped(let fault, let transport, _) = kind, self.lines[kind] == nil else { return kind }
+        guard case .dropped(let dropReason, let transport, _) = kind, self.lines[kind] == nil else { return kind }
         let sources = self.lines.keys.count { if case .dropped = $0 { true } else { false } }
-        return sources < Self.sourcesMax ? kind : .dropped(fault, transport, source: [])
+        return sources < Self.sourcesMax ? kind : .dropped(dropReason, transport, source: [])
     }
 
     private static func add(_ suppressed: Int, to metadata: Logger.Metadata) -> Logger.Metadata {

@@ -22,26 +22,26 @@ extension GossipLogEvent {
             )
         case .tcpOnly(let member):
             logger.warning("member is reachable over TCP but not UDP: open its port for UDP", metadata: member.metadata)
-        case .unreached(let address):
+        case .unreachable(let address):
             logger.warning(
                 "members cannot reach this node: check cluster.advertise and that the port is open for UDP",
                 metadata: ["advertise": "\(address.text)"]
             )
-        case .blocked(let fault, let member, let isEverywhere):
-            logger.warning(fault.explanation(isEverywhere: isEverywhere), metadata: member.metadata)
-        case .unblocked(let fault, let member):
-            logger.notice(fault.end, metadata: member.metadata)
-        case .closed(let member):
+        case .blocked(let failure, let member, let isEverywhere):
+            logger.warning(failure.explanation(isEverywhere: isEverywhere), metadata: member.metadata)
+        case .unblocked(let failure, let member):
+            logger.notice(failure.recoveryMessage, metadata: member.metadata)
+        case .inboundTCPBlocked(let member):
             logger.warning(
                 "members cannot connect to this node over TCP, though UDP works: open its port for TCP",
                 metadata: member.metadata
             )
-        case .parted(let member):
+        case .linkDown(let member):
             logger.warning(
                 "cannot reach a member that others can reach: open the port for UDP and TCP between the two nodes",
                 metadata: member.metadata
             )
-        case .reunited(let member):
+        case .linkRestored(let member):
             logger.notice("connectivity with member restored", metadata: member.metadata)
         case .malformed(let member):
             logger.warning("malformed packet from member: it may run an incompatible version", metadata: member.metadata)

@@ -31,7 +31,7 @@ extension LinkFailure {
     }
 
     /// The log message for recovery from the failure.
-    var end: Logger.Message {
+    var recoveryMessage: Logger.Message {
         switch self {
         case .streams: "this node can connect to the members over TCP again"
         case .fullPackets: "full-size packets reach all members again"

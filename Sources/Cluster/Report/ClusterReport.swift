@@ -7,7 +7,7 @@ package struct ClusterReport: Sendable {
         package var state: MemberState
         /// The advertised gossip address: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
         package var address: String
-        package var facts: MemberMetadata
+        package var metadata: MemberMetadata
         package var isTCPOnly: Bool
         /// The member's ``GossipProtocol`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
@@ -26,7 +26,7 @@ package struct ClusterReport: Sendable {
         /// The member's backend selections per second over all pools, from its last load report.
         package var requestsPerSecond: Double
         /// Whether this member is the reporting node.
-        package var isOwn: Bool
+        package var isLocal: Bool
     }
 
     /// A problem with a seed that has not joined, or with a member whose traffic is partly blocked.
@@ -34,15 +34,15 @@ package struct ClusterReport: Sendable {
         /// The kind for a seed whose name does not resolve.
         static let unknownName = "unknown_name"
         /// All kinds of seed problem.
-        package static let ofSeeds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unknownName]
+        package static let seedKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unknownName]
         /// All kinds of member connectivity problem.
-        package static let ofMembers = MemberLinkProblem.allCases.map(\.rawValue)
+        package static let memberKinds = MemberLinkProblem.allCases.map(\.rawValue)
 
         /// The seed as configured (`HOST:PORT`), or the member's name.
         package var name: String
         package var kind: String
         /// The problem and its remedy.
-        package var text: String
+        package var message: String
     }
 
     package var clusterName: String
@@ -55,7 +55,7 @@ package struct ClusterReport: Sendable {
     /// Whether there is no other live member, though seeds are configured.
     package var isAlone: Bool
     /// Whether the node is alone despite having seeds on other hosts or seeds that do not resolve.
-    package var isCutOff: Bool
+    package var isIsolated: Bool
     /// The seeds that have been failing for a while.
     package var missingSeeds: [Problem]
     /// The live members to which some traffic is blocked.
@@ -65,7 +65,7 @@ package struct ClusterReport: Sendable {
     /// All members that are remembered, this node included, by name; empty before the service runs.
     package var members: [Member]
     /// Active overrides, by subject.
-    package var decisions: [BackendOverride]
+    package var overrides: [BackendOverride]
     /// Received and sent traffic since the start; always the same entries, in the same order.
     package var traffic: [TrafficCount]
     /// The number of senders whose packet counters are remembered against replays.

@@ -2,7 +2,7 @@ import Gossip
 
 /// A connectivity problem between this node and a live member, as reported to operators.
 enum MemberLinkProblem: String, CaseIterable {
-    case parted
+    case partitioned = "parted"
     case udpBlocked = "udp_blocked"
     case tcpBlocked = "tcp_blocked"
     case smallMTU = "small_mtu"
@@ -10,8 +10,8 @@ enum MemberLinkProblem: String, CaseIterable {
 
     /// The member's most severe connectivity problem, or nil if there is none.
     init?(of member: ClusterView.Member) {
-        if member.isParted {
-            self = .parted
+        if member.isPartitioned {
+            self = .partitioned
         } else if member.isTCPOnly {
             self = .udpBlocked
         } else {
@@ -25,9 +25,9 @@ enum MemberLinkProblem: String, CaseIterable {
     }
 
     /// The problem and its remedy for the member at this address.
-    func text(of address: PeerAddress) -> String {
+    func message(of address: PeerAddress) -> String {
         switch self {
-        case .parted:
+        case .partitioned:
             "is reachable from other members but not from here: open \(address.text) for UDP and TCP, both ways"
         case .udpBlocked: "cannot be reached over UDP, though TCP works: open \(address.text) for UDP"
         case .tcpBlocked: "cannot be reached over TCP, though UDP works: open \(address.text) for TCP"
@@ -37,18 +37,18 @@ enum MemberLinkProblem: String, CaseIterable {
     }
 
     /// The connectivity problems of all live members in a view.
-    static func troubles(in view: ClusterView) -> [ClusterReport.Problem] {
-        let own = view.members.first { $0.identity == view.own }
-        let others = view.living.filter { $0.identity != view.own }
+    static func problems(in view: ClusterView) -> [ClusterReport.Problem] {
+        let local = view.members.first { $0.identity == view.local }
+        let others = view.live.filter { $0.identity != view.local }
         // If UDP fails for every member, this host's firewall is dropping their replies.
-        let isOwnPort = others.count > 1 && others.allSatisfy(\.isTCPOnly)
+        let isLocalPort = others.count > 1 && others.allSatisfy(\.isTCPOnly)
         return others.compactMap { member in
-            guard let fault = Self(of: member) else { return nil }
-            var text = fault.text(of: member.address)
-            if isOwnPort, let own {
-                text = "cannot be reached over UDP, like all others: open \(own.address.text) for UDP, on this host"
+            guard let problem = Self(of: member) else { return nil }
+            var text = problem.message(of: member.address)
+            if isLocalPort, let local {
+                text = "cannot be reached over UDP, like all others: open \(local.address.text) for UDP, on this host"
             }
-            return .init(name: member.identity.name, kind: fault.rawValue, text: text)
+            return .init(name: member.identity.name, kind: problem.rawValue, message: text)
         }
     }
 }

@@ -27,10 +27,10 @@ package struct TrafficCount: Sendable, Equatable {
 struct TrafficCounters {
     /// The outcome of a packet, frame or connection.
     enum Outcome: Hashable {
-        case taken
+        case accepted
         case dropped(PacketDropReason)
         /// An incoming connection was refused because there were too many.
-        case refused
+        case rejected
         case sent
         /// The send failed or the connection broke.
         case failed
@@ -40,9 +40,9 @@ struct TrafficCounters {
         /// The outcome's name in metrics.
         var name: String {
             switch self {
-            case .taken: "taken"
-            case .dropped(let fault): fault.name
-            case .refused: "refused"
+            case .accepted: "taken"
+            case .dropped(let reason): reason.name
+            case .rejected: "refused"
             case .sent: "sent"
             case .failed: "failed"
             case .timeout: "timeout"
@@ -58,7 +58,7 @@ struct TrafficCounters {
 
     /// All combinations that can occur, in the order of reports.
     private static let keys: [Key] = TrafficCount.Transport.allCases.flatMap { transport in
-        let incoming: [Outcome] = [.taken, .refused, .failed, .timeout] + PacketDropReason.allCases.map { .dropped($0) }
+        let incoming: [Outcome] = [.accepted, .rejected, .failed, .timeout] + PacketDropReason.allCases.map { .dropped($0) }
         let outgoing: [Outcome] = [.sent, .failed, .timeout]
         return incoming.map { Key(direction: .in, transport: transport, outcome: $0) }
             + outgoing.map { Key(direction: .out, transport: transport, outcome: $0) }

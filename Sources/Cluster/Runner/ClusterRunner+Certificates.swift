@@ -16,7 +16,7 @@ struct PendingCertificateRequest {
 /// even if the cluster key leaks later.
 extension ClusterRunner {
     /// The timeout for a response; needed because a gossip machine that is replaced meanwhile forgets the request.
-    private static let certificatePatience = TimeAmount.seconds(8)
+    private static let certificateTimeout = TimeAmount.seconds(8)
 
     /// Whether private keys may be sent: not in an insecure cluster, where anybody can ask for them.
     private var isPrivate: Bool { self.sealer.keyID != nil }
@@ -31,30 +31,30 @@ extension ClusterRunner {
     /// Requests a member's certificates.
     ///
     /// Yields nil without a response, or if another request to it is in progress.
-    func askForCertificates(of name: String, _ question: [UInt8]) -> EventLoopFuture<[UInt8]?> {
-        guard self.isPrivate, self.life == .running, self.certificateOffers[name] == nil,
+    func requestCertificates(of name: String, _ request: [UInt8]) -> EventLoopFuture<[UInt8]?> {
+        guard self.isPrivate, self.lifecycle == .running, self.certificateRequests[name] == nil,
             let seal = EphemeralSeal.Offer(secret: Self.randomBytes())
         else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: [UInt8]?.self)
-        self.certificateOffers[name] = PendingCertificateRequest(seal: seal, promise: promise)
-        let alarm = self.eventLoop.scheduleTask(in: Self.certificatePatience) { self.gotCertificates(nil, of: name) }
-        promise.futureResult.whenComplete { _ in alarm.cancel() }
-        self.feed(.askForCertificates(of: name, question: seal.publicKey + question))
+        self.certificateRequests[name] = PendingCertificateRequest(seal: seal, promise: promise)
+        let timer = self.eventLoop.scheduleTask(in: Self.certificateTimeout) { self.completeCertificateRequest(nil, of: name) }
+        promise.futureResult.whenComplete { _ in timer.cancel() }
+        self.feed(.requestCertificates(of: name, question: seal.publicKey + request))
         return promise.futureResult
     }
 
-    func gotCertificates(_ answer: [UInt8]?, of name: String) {
-        guard let offer = self.certificateOffers.removeValue(forKey: name) else { return }
-        offer.promise.succeed(answer.flatMap { offer.seal.open($0) })
+    func completeCertificateRequest(_ response: [UInt8]?, of name: String) {
+        guard let offer = self.certificateRequests.removeValue(forKey: name) else { return }
+        offer.promise.succeed(response.flatMap { offer.seal.open($0) })
     }
 
     /// Responds to another member's request for certificates.
-    func answerForCertificates(_ question: [UInt8], of name: String) -> [UInt8]? {
-        guard self.isPrivate, question.count >= EphemeralSeal.keySize,
-            let answer = self.hooks.certificates(Array(question.dropFirst(EphemeralSeal.keySize)), name)
+    func respondToCertificateRequest(_ request: [UInt8], of name: String) -> [UInt8]? {
+        guard self.isPrivate, request.count >= EphemeralSeal.keySize,
+            let response = self.hooks.certificates(Array(request.dropFirst(EphemeralSeal.keySize)), name)
         else { return nil }
-        let publicKey = Array(question.prefix(EphemeralSeal.keySize))
-        return EphemeralSeal.seal(answer, for: publicKey, secret: Self.randomBytes())
+        let publicKey = Array(request.prefix(EphemeralSeal.keySize))
+        return EphemeralSeal.seal(response, for: publicKey, secret: Self.randomBytes())
     }
 
     private static func randomBytes() -> [UInt8] {

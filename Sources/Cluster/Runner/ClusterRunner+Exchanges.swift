@@ -6,15 +6,15 @@ import NIOCore
 extension ClusterRunner {
     /// Sends a request to another member, and reports the result to the gossip machine.
     func exchange(_ id: UInt64, with address: PeerAddress, _ payload: [UInt8]) {
-        let end = GossipEvent.exchangeEnded(id: id, answer: nil, sender: nil)
+        let end = GossipEvent.exchangeEnded(id: id, response: nil, sender: nil)
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedBook``).
-        guard !address.isUnspecified, self.life != .closed, let (request, mark) = self.sealer.request(payload) else {
+        guard !address.isUnspecified, self.lifecycle != .closed, let (request, mark) = self.sealer.request(payload) else {
             return self.feed(end)
         }
         let isBegun = self.client.begin(
             to: address.socketAddress,
             request: request,
-            foresee: { [weak self] in self?.opener.foresee($0, as: .answer, answering: mark) },
+            precheck: { [weak self] in self?.opener.precheck($0, as: .response, respondingTo: mark) },
             completion: { [weak self] in self?.ended(id, mark, address, $0, requestSize: request.count) }
         )
         if !isBegun {
@@ -30,60 +30,60 @@ extension ClusterRunner {
         _ end: OutboundExchange.Outcome,
         requestSize: Int
     ) {
-        let answer = self.answer(of: end, to: mark, from: address, requestSize: requestSize)
+        let reply = self.response(of: end, to: mark, from: address, requestSize: requestSize)
         switch end {
         // The drop reason has already been recorded.
-        case .answered, .dropped: if answer != nil { self.noteContact(nil, at: address) }
-        case .unanswered: self.noteContact(.unanswered, at: address)
-        case .timeout(isConnected: true): self.noteContact(.silent, at: address)
-        case .failed, .timeout: self.noteContact(.unreachable, at: address)
+        case .responded, .dropped: if reply != nil { self.recordContact(nil, at: address) }
+        case .noResponse: self.recordContact(.noResponse, at: address)
+        case .timeout(isConnected: true): self.recordContact(.timedOut, at: address)
+        case .failed, .timeout: self.recordContact(.unreachable, at: address)
         }
-        self.feed(.exchangeEnded(id: id, answer: answer?.payload, sender: answer?.sender))
+        self.feed(.exchangeEnded(id: id, response: reply?.payload, sender: reply?.sender))
     }
 
     /// Decrypts an exchange's response and counts the traffic.
     ///
     /// Returns nil if there is no valid response.
-    func answer(
+    func response(
         of end: OutboundExchange.Outcome,
         to mark: SealedMessageID,
         from address: PeerAddress,
         requestSize: Int
     ) -> (payload: [UInt8], sender: MemberIdentity)? {
-        var answer: (payload: [UInt8], sender: MemberIdentity)?
+        var reply: (payload: [UInt8], sender: MemberIdentity)?
         switch end {
-        case .answered(let frame):
+        case .responded(let frame):
             self.traffic.count(.out, .tcp, .sent, bytes: requestSize)
-            let opening = self.opener.answer(frame, to: mark)
+            let opening = self.opener.response(frame, to: mark)
             if case .opened(let payload, _, let mark) = opening {
-                self.traffic.count(.in, .tcp, .taken, bytes: frame.count)
-                self.hear(mark.sender)
-                if mark.sender != self.own { self.unanswered = [:] }
-                answer = (payload, mark.sender)
-            } else if let fault = opening.fault {
-                self.drop(fault, .tcp, source: address, bytes: frame.count)
+                self.traffic.count(.in, .tcp, .accepted, bytes: frame.count)
+                self.recordMessage(mark.sender)
+                if mark.sender != self.local { self.missingResponses = [:] }
+                reply = (payload, mark.sender)
+            } else if let reason = opening.dropReason {
+                self.drop(reason, .tcp, source: address, bytes: frame.count)
             }
-        case .dropped(let fault, let bytes):
+        case .dropped(let reason, let bytes):
             self.traffic.count(.out, .tcp, .sent, bytes: requestSize)
-            self.drop(fault, .tcp, source: address, bytes: bytes)
+            self.drop(reason, .tcp, source: address, bytes: bytes)
         case .failed:
             self.traffic.count(.out, .tcp, .failed, bytes: requestSize)
-        case .unanswered:
+        case .noResponse:
             self.traffic.count(.out, .tcp, .failed, bytes: requestSize)
-            self.wasUnanswered(by: address)
+            self.recordMissingResponse(by: address)
         case .timeout:
             self.traffic.count(.out, .tcp, .timeout, bytes: requestSize)
         }
-        return answer
+        return reply
     }
 
     /// Warns that a member accepts requests but never responds, probably because it cannot decrypt them.
     ///
     /// Logged once until a member responds, and not for the first request, since the other node may still be starting.
-    private func wasUnanswered(by address: PeerAddress) {
+    private func recordMissingResponse(by address: PeerAddress) {
         guard !self.isJoined || self.isAlone else { return }
-        self.unanswered[address, default: 0] += 1
-        guard self.unanswered[address] == 2, self.unanswered.values.count(where: { $0 >= 2 }) == 1 else { return }
+        self.missingResponses[address, default: 0] += 1
+        guard self.missingResponses[address] == 2, self.missingResponses.values.count(where: { $0 >= 2 }) == 1 else { return }
         self.logger.warning(
             """
             a member closes connections without responding: this node has a different key (cluster.key_file) or \
@@ -104,16 +104,16 @@ extension ClusterRunner {
     /// A connection may outlive the runner for a moment; it is then closed without a response.
     func makeServer() -> GossipTCPServer {
         GossipTCPServer(
-            owner: GossipTCPServer.Callbacks(
-                foresee: { [weak self] in self?.opener.foresee($0, as: .request, answering: nil) },
-                answer: { [weak self] in self?.answer($0, from: $1.flatMap { PeerAddress($0) }) },
-                dropped: { [weak self] fault, source, bytes in
-                    self?.drop(fault, .tcp, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
+            callbacks: GossipTCPServer.Callbacks(
+                precheck: { [weak self] in self?.opener.precheck($0, as: .request, respondingTo: nil) },
+                respond: { [weak self] in self?.response($0, from: $1.flatMap { PeerAddress($0) }) },
+                dropped: { [weak self] reason, source, bytes in
+                    self?.drop(reason, .tcp, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
                 },
                 ended: { [weak self] outcome, source, bytes in
                     self?.connectionEnded(outcome, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
                 },
-                answered: { [weak self] isWritten, bytes in
+                responded: { [weak self] isWritten, bytes in
                     self?.traffic.count(.out, .tcp, isWritten ? .sent : .failed, bytes: bytes)
                 }
             ),
@@ -123,27 +123,27 @@ extension ClusterRunner {
         )
     }
 
-    private func answer(_ frame: [UInt8], from source: PeerAddress?) -> [UInt8]? {
-        guard self.life == .running || self.life == .left else { return nil }
+    private func response(_ frame: [UInt8], from source: PeerAddress?) -> [UInt8]? {
+        guard self.lifecycle == .running || self.lifecycle == .left else { return nil }
         let opening = self.opener.request(frame)
         guard case .opened(let payload, _, let mark) = opening else {
-            if let fault = opening.fault { self.drop(fault, .tcp, source: source, bytes: frame.count) }
+            if let reason = opening.dropReason { self.drop(reason, .tcp, source: source, bytes: frame.count) }
             return nil
         }
-        self.traffic.count(.in, .tcp, .taken, bytes: frame.count)
-        self.hear(mark.sender)
-        if let question = PeerQuery.question(in: payload) { return self.answer(question, of: mark) }
+        self.traffic.count(.in, .tcp, .accepted, bytes: frame.count)
+        self.recordMessage(mark.sender)
+        if let question = PeerQuery.request(in: payload) { return self.respond(question, of: mark) }
         guard
-            let (answer, effects) = self.machine?.answer(
+            let (reply, effects) = self.machine?.respond(
                 now: self.moment,
                 request: payload,
                 sender: mark.sender,
-                list: self.hooks.nameList,
-                certificates: { self.answerForCertificates($0, of: mark.sender.name) }
+                list: self.hooks.localLookupResult,
+                certificates: { self.respondToCertificateRequest($0, of: mark.sender.name) }
             )
         else { return nil }
         // Sealed before the effects are carried out, since one of them may give this node a new epoch.
-        let sealed = answer.flatMap { self.sealer.answer($0, to: mark) }
+        let sealed = reply.flatMap { self.sealer.response($0, to: mark) }
         self.perform(effects)
         return sealed
     }
@@ -152,7 +152,7 @@ extension ClusterRunner {
         self.traffic.count(.in, .tcp, outcome, bytes: bytes)
         // A connection without any bytes is usually a port check, and is not logged.
         guard outcome != .failed || bytes > 0 else { return }
-        self.log.say(
+        self.log.write(
             .connection(outcome),
             .warning,
             "cluster connection closed without a complete request",

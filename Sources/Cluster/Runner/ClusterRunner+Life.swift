@@ -8,9 +8,9 @@ extension ClusterRunner {
     /// Attempts to find a port that is free for both transports.
     private static let portAttempts = 16
     /// The delay before reopening a failed socket.
-    private static let reopenPause = TimeAmount.seconds(1)
+    private static let reopenDelay = TimeAmount.seconds(1)
     /// The least time between two restarts of the gossip machine with a later epoch.
-    private static let rebirthPause = Duration.seconds(1)
+    private static let restartInterval = Duration.seconds(1)
 
     // MARK: Sockets
 
@@ -42,11 +42,11 @@ extension ClusterRunner {
 
     /// The UDP socket was closed by an error: opens it again.
     func socketClosed() {
-        guard self.life == .running || self.life == .left, let address = self.socket?.localAddress else { return }
+        guard self.lifecycle == .running || self.lifecycle == .left, let address = self.socket?.localAddress else { return }
         self.socket?.close()
-        self.log.say(.socket, .error, "cluster UDP socket failed; reopening it", [:], now: self.now)
-        self.eventLoop.scheduleTask(in: Self.reopenPause) {
-            guard self.life == .running || self.life == .left else { return }
+        self.log.write(.socket, .error, "cluster UDP socket failed; reopening it", [:], now: self.now)
+        self.eventLoop.scheduleTask(in: Self.reopenDelay) {
+            guard self.lifecycle == .running || self.lifecycle == .left else { return }
             guard let socket = try? GossipSocket(binding: address) else { return self.socketClosed() }
             self.socket = socket
             socket.read(on: self.eventLoop) { DatagramHandler(runner: self) }.whenFailure { _ in self.socketClosed() }
@@ -58,12 +58,12 @@ extension ClusterRunner {
     /// Starts gossiping with the overrides saved before the restart.
     ///
     /// Throws if there is no address to advertise.
-    func start(bound: SocketAddress, kept: [BackendOverride]) throws(ClusterError) {
-        guard self.life == .idle else { return }
+    func start(bound: SocketAddress, saved: [BackendOverride]) throws(ClusterError) {
+        guard self.lifecycle == .idle else { return }
         guard let addresses = self.chooseAddresses(bound: bound) else { throw .nothingToAdvertise }
         self.addresses = addresses
-        self.kept = kept
-        self.life = .running
+        self.savedOverrides = saved
+        self.lifecycle = .running
         self.logger.notice(
             "gossiping",
             metadata: [
@@ -79,10 +79,10 @@ extension ClusterRunner {
     }
 
     /// Starts a standalone node as an unreachable cluster of one.
-    func startAlone(kept: [BackendOverride]) {
-        guard self.life == .idle else { return }
-        self.kept = kept
-        self.life = .running
+    func startStandalone(saved: [BackendOverride]) {
+        guard self.lifecycle == .idle else { return }
+        self.savedOverrides = saved
+        self.lifecycle = .running
         self.startMachine()
     }
 
@@ -91,7 +91,7 @@ extension ClusterRunner {
             bound: bound,
             advertise: self.settings.advertise,
             seeds: self.seeds.found,
-            isHere: { self.seeds.isHere($0) }
+            isOnThisHost: { self.seeds.isOnThisHost($0) }
         )
     }
 
@@ -99,8 +99,8 @@ extension ClusterRunner {
     ///
     /// Addresses that the host still has are kept unless another has a stronger
     /// ``LocalGossipAddresses/SelectionReason``.
-    func findAddresses() {
-        guard self.life == .running, let before = self.addresses, before.grounds < .given,
+    func refreshAddresses() {
+        guard self.lifecycle == .running, let before = self.addresses, before.reason < .configured,
             let chosen = self.chooseAddresses(bound: before.bound)
         else { return }
         let addresses = chosen.keeping(before, hostAddresses: self.seeds.hostAddresses)
@@ -116,38 +116,38 @@ extension ClusterRunner {
         if let addresses = self.addresses {
             settings.versions = addresses.versions
         } else {
-            (settings.nameMax, settings.findTime) = (.max, .zero)
+            (settings.nameMax, settings.discoveryTimeout) = (.max, .zero)
         }
         self.machine = GossipMachine(
-            own: self.own,
+            local: self.local,
             address: address,
-            facts: self.facts,
+            metadata: self.metadata,
             settings: settings,
             seed: UInt64.random(in: .min ... .max)
         )
         if let addresses = self.addresses { self.feed(.addresses(addresses.all)) }
-        self.feed(.restored(self.kept))
+        self.feed(.restored(self.savedOverrides))
         if let digest = self.certificateDigest { self.feed(.certificates(digest: digest)) }
         // When the machine is restarted, the members that the former one knew are asked as well: there may be no seeds.
-        let former = (self.view?.living ?? []).filter { $0.identity.name != self.own.name }
+        let former = (self.view?.live ?? []).filter { $0.identity.name != self.local.name }
             .flatMap { [$0.address] + $0.otherAddresses }
         let seeds = self.addresses.map { self.seeds.addresses(for: $0) + former.filter($0.canReach) } ?? []
         self.hasFormerMembers = !former.isEmpty
         self.feed(.start(seeds: seeds))
-        self.areOpinionsStale = true
+        self.areHealthReportsStale = true
     }
 
     /// Restarts the gossip machine with an epoch later than the one that the cluster remembers for this node's name.
-    func beginAnew(after holder: MemberIdentity) {
-        guard self.life == .running else { return }
-        if let rebornAt, self.now - rebornAt < Self.rebirthPause {
-            let pause = TimeAmount(Self.rebirthPause)
-            self.eventLoop.scheduleTask(in: pause) { self.beginAnew(after: holder) }
+    func restartWithNewEpoch(after holder: MemberIdentity) {
+        guard self.lifecycle == .running else { return }
+        if let restartedAt, self.now - restartedAt < Self.restartInterval {
+            let pause = TimeAmount(Self.restartInterval)
+            self.eventLoop.scheduleTask(in: pause) { self.restartWithNewEpoch(after: holder) }
             return
         }
         guard holder.epoch < Self.epochMax else {
-            self.log.say(
-                .rebirth,
+            self.log.write(
+                .epochChange,
                 .error,
                 "the cluster has a start time in the far future for this node's name: rename the node",
                 ["name": "\(holder.name)", "epoch": "\(holder.epoch)"],
@@ -155,29 +155,29 @@ extension ClusterRunner {
             )
             return
         }
-        self.rebornAt = self.now
+        self.restartedAt = self.now
         let epoch = MemberIdentity.epoch(beginningAt: max(self.wallClock(), holder.epoch + 1))
-        self.log.say(
-            .rebirth,
+        self.log.write(
+            .epochChange,
             .warning,
             "the cluster has a later start time for this node; rejoining with a new epoch: check the clock",
             ["epoch": "\(epoch)", "remembered": "\(holder.epoch)"],
             now: self.now
         )
-        self.beginLife(as: MemberIdentity(name: self.own.name, epoch: epoch))
+        self.restartMachine(as: MemberIdentity(name: self.local.name, epoch: epoch))
     }
 
     /// Replaces the gossip machine by one with a new identity, which makes this a new node to the others.
-    func beginLife(as own: MemberIdentity) {
-        self.own = own
+    func restartMachine(as local: MemberIdentity) {
+        self.local = local
         self.client.cancelAll()
-        self.inquirer.failAll()
-        self.dropWaiting()
-        for member in self.view?.living ?? [] where member.identity.name != self.own.name {
+        self.queryClient.failAll()
+        self.dropPendingEvents()
+        for member in self.view?.live ?? [] where member.identity.name != self.local.name {
             self.forget(member.identity)
         }
-        self.sealer.begin(as: self.own)
-        self.opener.begin(as: self.own)
+        self.sealer.begin(as: self.local)
+        self.opener.begin(as: self.local)
         self.startMachine()
     }
 
@@ -205,27 +205,27 @@ extension ClusterRunner {
     ///
     /// - Returns: Whether there were other live members.
     func leave() -> Bool {
-        guard self.life == .running else { return false }
-        let others = self.view?.living.contains { $0.identity.name != self.own.name } ?? false
+        guard self.lifecycle == .running else { return false }
+        let others = self.view?.live.contains { $0.identity.name != self.local.name } ?? false
         self.feed(.leave)
-        self.life = .left
+        self.lifecycle = .left
         self.stopTicking()
         self.logger.notice("left the cluster")
         return others
     }
 
     func close() {
-        guard self.life != .closed else { return }
-        self.life = .closed
+        guard self.lifecycle != .closed else { return }
+        self.lifecycle = .closed
         self.stopTicking()
-        self.stopAlarm()
+        self.stopTimer()
         self.seedLookup.close()
         self.client.cancelAll()
-        self.inquirer.failAll()
+        self.queryClient.failAll()
         self.server.close()
         self.socket?.close()
-        for question in self.nameWaiters.keys { self.found(nil, for: question) }
-        for name in self.certificateOffers.keys { self.gotCertificates(nil, of: name) }
+        for question in self.nameWaiters.keys { self.completeLookup(nil, for: question) }
+        for name in self.certificateRequests.keys { self.completeCertificateRequest(nil, of: name) }
     }
 }
 

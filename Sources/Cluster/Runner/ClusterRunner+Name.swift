@@ -6,31 +6,31 @@ import Logging
 /// The node that had the name first keeps it, and the newcomer takes another one in the cluster, so that both can serve.
 extension ClusterRunner {
     /// When two nodes began in the same millisecond, one takes an epoch that is later by this many milliseconds, at random.
-    private static let separation: ClosedRange<UInt64> = 1...500
+    private static let epochJitter: ClosedRange<UInt64> = 1...500
 
     /// Reacts to another live node with this node's name and a later epoch, or the same one.
-    func settleName(with holder: MemberIdentity, at address: PeerAddress) {
-        guard self.life == .running, holder.epoch >= self.own.epoch else { return }
-        let place: Logger.MetadataValue = "\(address.text)"
-        if holder == self.own {
+    func resolveNameConflict(with holder: MemberIdentity, at address: PeerAddress) {
+        guard self.lifecycle == .running, holder.epoch >= self.local.epoch else { return }
+        let addressField: Logger.MetadataValue = "\(address.text)"
+        if holder == self.local {
             // With equal epochs the packets of both nodes look alike. The one that notices takes a later epoch, and so counts as
             // the newcomer.
-            let epoch = MemberIdentity.epoch(beginningAt: holder.epoch + UInt64.random(in: Self.separation))
-            self.beginLife(as: MemberIdentity(name: self.own.name, epoch: epoch))
-        } else if holder.hasTakenName(from: self.own) {
+            let epoch = MemberIdentity.epoch(beginningAt: holder.epoch + UInt64.random(in: Self.epochJitter))
+            self.restartMachine(as: MemberIdentity(name: self.local.name, epoch: epoch))
+        } else if holder.hasReclaimedName(from: self.local) {
             let name = self.freeName()
             self.logger.error(
                 "node name already in use: joining under a different name; give this node a unique name",
-                metadata: ["name": "\(self.own.name)", "taken": "\(name)", "address": place]
+                metadata: ["name": "\(self.local.name)", "taken": "\(name)", "address": addressField]
             )
-            self.beginLife(as: MemberIdentity(name: name, epoch: self.own.epoch))
+            self.restartMachine(as: MemberIdentity(name: name, epoch: self.local.epoch))
             self.hooks.onRenamed(name)
         } else {
             self.logger.error(
                 "another node started with this node's name: keeping the name; rename the other node",
-                metadata: ["name": "\(self.own.name)", "address": place]
+                metadata: ["name": "\(self.local.name)", "address": addressField]
             )
-            self.beginLife(as: holder.older(random: UInt64.random(in: .min ... .max)))
+            self.restartMachine(as: holder.reclaimingIdentity(random: UInt64.random(in: .min ... .max)))
         }
     }
 
@@ -39,7 +39,7 @@ extension ClusterRunner {
         let names = Set((self.view?.members ?? []).map(\.identity.name))
         let name = self.settings.nodeName
         var number = 2
-        while names.contains("\(name)~\(number)") || "\(name)~\(number)" == self.own.name { number += 1 }
+        while names.contains("\(name)~\(number)") || "\(name)~\(number)" == self.local.name { number += 1 }
         return "\(name)~\(number)"
     }
 }

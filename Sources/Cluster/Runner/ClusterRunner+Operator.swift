@@ -9,9 +9,9 @@ package enum ForgetMemberResult: Sendable, Equatable {
     /// No member has that name.
     case unknown
     /// The member counts as live, so it cannot be forgotten.
-    case living(MemberState)
+    case live(MemberState)
     /// The name is this node's own.
-    case own
+    case localNode
     /// This node is not currently in the cluster.
     case unavailable
 }
@@ -19,16 +19,16 @@ package enum ForgetMemberResult: Sendable, Equatable {
 /// Operator commands other than overrides.
 extension ClusterRunner {
     /// The timeout for the results; needed because a gossip machine that is replaced meanwhile forgets the request.
-    private static let surveyPatience = TimeAmount.seconds(20)
+    private static let surveyTimeout = TimeAmount.seconds(20)
 
     /// Removes a dead or departed member from the whole cluster.
     func forgetMember(_ name: String) -> ForgetMemberResult {
-        guard self.life == .running, let members = self.view?.members,
-            members.contains(where: { $0.identity == self.own })
+        guard self.lifecycle == .running, let members = self.view?.members,
+            members.contains(where: { $0.identity == self.local })
         else { return .unavailable }
-        guard name != self.own.name else { return .own }
+        guard name != self.local.name else { return .localNode }
         guard let member = members.first(where: { $0.identity.name == name }) else { return .unknown }
-        guard !member.isLiving else { return .living(member.state) }
+        guard !member.isLive else { return .live(member.state) }
         self.logger.notice("member removed by operator", metadata: ["member": "\(name)"])
         self.feed(.forget(name))
         return .done
@@ -37,23 +37,23 @@ extension ClusterRunner {
     /// Checks connectivity between all members.
     ///
     /// Yields nil if this node is not in the cluster.
-    func surveyPaths() -> EventLoopFuture<ConnectivitySurveyResult?> {
-        guard self.life == .running else { return self.eventLoop.makeSucceededFuture(nil) }
+    func surveyConnectivity() -> EventLoopFuture<ConnectivitySurveyResult?> {
+        guard self.lifecycle == .running else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: ConnectivitySurveyResult?.self)
         let isFirst = self.surveys.isEmpty
         self.surveys.append(promise)
         if isFirst {
-            let alarm = self.eventLoop.scheduleTask(in: Self.surveyPatience) { self.surveyed(nil) }
-            promise.futureResult.whenComplete { _ in alarm.cancel() }
+            let timer = self.eventLoop.scheduleTask(in: Self.surveyTimeout) { self.completeSurvey(nil) }
+            promise.futureResult.whenComplete { _ in timer.cancel() }
         }
-        self.feed(.surveyPaths)
+        self.feed(.surveyConnectivity)
         return promise.futureResult
     }
 
     /// Passes the results to all callers that asked for them.
-    func surveyed(_ findings: ConnectivitySurveyResult?) {
+    func completeSurvey(_ result: ConnectivitySurveyResult?) {
         let waiting = self.surveys
         self.surveys = []
-        for promise in waiting { promise.succeed(findings) }
+        for promise in waiting { promise.succeed(result) }
     }
 }

@@ -6,45 +6,45 @@ import NIOCore
 extension ClusterRunner {
     /// The minimum interval between responses to packets with stale epochs, which could be replayed to provoke
     /// responses.
-    private static let formerLifePause = Duration.milliseconds(50)
+    private static let staleEpochResponseInterval = Duration.milliseconds(50)
 
     func receive(_ datagram: AddressedEnvelope<ByteBuffer>) {
         let count = datagram.data.readableBytes
-        guard self.life != .idle, self.life != .closed, let source = PeerAddress(datagram.remoteAddress) else { return }
+        guard self.lifecycle != .idle, self.lifecycle != .closed, let source = PeerAddress(datagram.remoteAddress) else { return }
         // A packet that is too long was truncated by the read, so it is not worth copying.
         guard count <= PacketSealer.packetMax else {
             return self.drop(.oversized, .udp, source: source, bytes: count)
         }
         switch self.opener.packet(Array(datagram.data.readableBytesView), now: self.now) {
         case .opened(let payload, _, let mark):
-            self.traffic.count(.in, .udp, .taken, bytes: count)
-            self.hear(mark.sender)
+            self.traffic.count(.in, .udp, .accepted, bytes: count)
+            self.recordMessage(mark.sender)
             self.feed(.packet(payload: payload, sender: mark.sender, source: source))
         case .superseded(let sender, let newest):
             self.drop(.superseded, .udp, source: source, bytes: count)
-            self.answerSuperseded(sender, newest: newest, source: source, size: count)
-        case .dropped(let fault):
-            self.drop(fault, .udp, source: source, bytes: count)
+            self.respondToSuperseded(sender, newest: newest, source: source, size: count)
+        case .dropped(let reason):
+            self.drop(reason, .udp, source: source, bytes: count)
         }
     }
 
     /// Responds to a packet with an outdated epoch, so that its sender learns of the later process with its name.
-    private func answerSuperseded(_ sender: MemberIdentity, newest: MemberIdentity, source: PeerAddress, size: Int) {
+    private func respondToSuperseded(_ sender: MemberIdentity, newest: MemberIdentity, source: PeerAddress, size: Int) {
         let room = min(size, self.settings.gossip.payloadMax) - (PacketSealer.packetMax - self.payloadMax)
         guard room > 0 else { return }
         let record = self.view?.members.first { $0.identity.name == sender.name }
-        if sender.name == self.own.name || record?.identity == newest {
+        if sender.name == self.local.name || record?.identity == newest {
             self.feed(.packet(payload: PaddingPayload.bytes(size: room), sender: sender, source: source))
-        } else if record == nil, self.now >= self.nextFormerLife {
+        } else if record == nil, self.now >= self.nextStaleEpochResponse {
             // The machine has forgotten the later process, and would take the earlier one for a live member.
-            self.nextFormerLife = self.now + Self.formerLifePause
+            self.nextStaleEpochResponse = self.now + Self.staleEpochResponseInterval
             guard let payload = StaleEpochPayload.bytes(newest: newest, at: source, size: room) else { return }
             self.send(payload, to: source)
         }
     }
 
     /// This node's maximum UDP payload size.
-    private var payloadMax: Int { PacketSealer.payloadMax(name: self.own.name) }
+    private var payloadMax: Int { PacketSealer.payloadMax(name: self.local.name) }
 
     func send(_ payload: [UInt8], to address: PeerAddress) {
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedBook``).
@@ -63,7 +63,7 @@ extension ClusterRunner {
 
     private func sendFailed(to address: PeerAddress, errno: CInt, bytes: Int) {
         self.traffic.count(.out, .udp, .failed, bytes: bytes)
-        self.log.say(
+        self.log.write(
             .sendFailed,
             .warning,
             "cannot send to a member",
@@ -74,17 +74,17 @@ extension ClusterRunner {
     }
 
     /// Counts a dropped packet or frame, and logs it at a limited rate.
-    func drop(_ fault: PacketDropReason, _ transport: TrafficCount.Transport, source: PeerAddress?, bytes: Int) {
-        self.traffic.count(.in, transport, .dropped(fault), bytes: bytes)
+    func drop(_ reason: PacketDropReason, _ transport: TrafficCount.Transport, source: PeerAddress?, bytes: Int) {
+        self.traffic.count(.in, transport, .dropped(reason), bytes: bytes)
         // If a seed's address leads to this node itself, it receives its own packets now and then.
-        guard fault != .own else { return }
-        if let source, let trouble = SeedDiagnostics.Problem(fault, transport) { self.noteContact(trouble, at: source) }
-        self.log.say(
-            .dropped(fault, transport, source: source?.bytes ?? []),
+        guard reason != .fromSelf else { return }
+        if let source, let problem = SeedDiagnostics.Problem(reason, transport) { self.recordContact(problem, at: source) }
+        self.log.write(
+            .dropped(reason, transport, source: source?.bytes ?? []),
             .warning,
-            "dropped cluster packet: \(fault.explanation)",
+            "dropped cluster packet: \(reason.explanation)",
             [
-                "fault": "\(fault.name)", "transport": "\(transport.rawValue)",
+                "fault": "\(reason.name)", "transport": "\(transport.rawValue)",
                 "source": "\(source?.text ?? "unknown")",
             ],
             now: self.now
@@ -102,7 +102,7 @@ extension PacketDropReason {
         case .unknownKey: "encrypted with an unknown key"
         case .badSeal: "authentication failed; it is corrupt or from a different cluster"
         case .replayed: "duplicate or replayed"
-        case .own: "sent by this node"
+        case .fromSelf: "sent by this node"
         case .superseded: "the sender has since restarted, or a newer node has its name"
         case .oversized: "too large"
         case .malformed: "malformed header"

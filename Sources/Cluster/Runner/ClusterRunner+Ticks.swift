@@ -6,9 +6,9 @@ extension ClusterRunner {
     /// The time between two runs of the housekeeping.
     private static let housekeepingInterval = TimeAmount.seconds(1)
     /// The time between two checks of this host's addresses.
-    private static let hostLookPause: ClosedRange<Duration> = .milliseconds(500) ... .seconds(10)
+    private static let addressCheckInterval: ClosedRange<Duration> = .milliseconds(500) ... .seconds(10)
     /// Health reports are sampled at least this often, whether or not they have changed.
-    private static let opinionsInterval = Duration.seconds(1)
+    private static let healthReportsInterval = Duration.seconds(1)
 
     func startTicking() {
         let interval = TimeAmount(max(self.settings.gossipInterval, .milliseconds(1)))
@@ -17,7 +17,7 @@ extension ClusterRunner {
             self.eventLoop.scheduleRepeatedTask(
                 initialDelay: Self.housekeepingInterval,
                 delay: Self.housekeepingInterval
-            ) { _ in self.keepHouse() },
+            ) { _ in self.runHousekeeping() },
         ]
         self.nextLookup = self.now + self.settings.lookup.eagerInterval
     }
@@ -29,23 +29,23 @@ extension ClusterRunner {
 
     /// Passes the node's load to the gossip machine, and its health reports if they are due.
     private func tick() {
-        guard self.life == .running else { return }
+        guard self.lifecycle == .running else { return }
         let now = self.now
-        let isDue = self.opinionsAt.map { now + self.settings.gossipInterval > $0 + Self.opinionsInterval } ?? true
-        if self.areOpinionsStale || isDue {
-            self.areOpinionsStale = false
-            self.opinionsAt = now
-            self.feed(.opinions(self.hooks.sampleOpinions(now)))
+        let isDue = self.healthReportsAt.map { now + self.settings.gossipInterval > $0 + Self.healthReportsInterval } ?? true
+        if self.areHealthReportsStale || isDue {
+            self.areHealthReportsStale = false
+            self.healthReportsAt = now
+            self.feed(.healthReports(self.hooks.sampleHealthReports(now)))
         }
-        self.ownLoad = self.hooks.sampleLoad(now)
-        self.feed(.load(self.ownLoad))
+        self.localLoad = self.hooks.sampleLoad(now)
+        self.feed(.load(self.localLoad))
     }
 
-    private func keepHouse() {
+    private func runHousekeeping() {
         self.log.flush(now: self.now)
-        self.tellSeeds()
+        self.logSeedChanges()
         if self.now >= self.nextLookup { self.lookUpSeeds() }
-        if self.now >= self.nextHostLook { self.lookAtHost() }
+        if self.now >= self.nextAddressCheck { self.checkHostAddresses() }
     }
 
     // MARK: This host
@@ -53,17 +53,17 @@ extension ClusterRunner {
     /// Checks whether the host's addresses have changed, if this node has chosen its own among them.
     ///
     /// That takes microseconds, except on a host with thousands of interfaces, where it is done less often.
-    private func lookAtHost() {
-        guard let addresses = self.addresses, addresses.grounds < .given else { return }
+    private func checkHostAddresses() {
+        guard let addresses = self.addresses, addresses.reason < .configured else { return }
         let began = self.now
-        self.nextHostLook = began + Self.hostLookPause.upperBound
-        self.seedLookup.look(up: []).whenSuccess { findings in
+        self.nextAddressCheck = began + Self.addressCheckInterval.upperBound
+        self.seedLookup.look(up: []).whenSuccess { result in
             let pause = (self.now - began) * 50
-            self.nextHostLook = self.now + min(max(pause, Self.hostLookPause.lowerBound), Self.hostLookPause.upperBound)
+            self.nextAddressCheck = self.now + min(max(pause, Self.addressCheckInterval.lowerBound), Self.addressCheckInterval.upperBound)
             // Checked even if the addresses have not changed since the last time: a new address may appear before the routes for
             // it.
-            let isLost = self.addresses.map { $0.isLost(among: findings.hostAddresses) } ?? false
-            if isLost || findings.hostAddresses != self.seeds.hostAddresses { self.apply(findings) }
+            let isLost = self.addresses.map { $0.isLost(among: result.hostAddresses) } ?? false
+            if isLost || result.hostAddresses != self.seeds.hostAddresses { self.apply(result) }
         }
     }
 
@@ -86,19 +86,19 @@ extension ClusterRunner {
         }
     }
 
-    private func sayOutOfReach() {
-        guard self.life == .running, let addresses = self.addresses, self.seeds.isOutOfReach(from: addresses) else {
+    private func logIfSeedsUnreachable() {
+        guard self.lifecycle == .running, let addresses = self.addresses, self.seeds.isUnreachable(from: addresses) else {
             return
         }
         let bound: Logger.Metadata = ["address": "\(addresses.bound.text)"]
-        self.log.say(.reach, .error, "cluster.address cannot reach any seed; [::] reaches all", bound, now: self.now)
+        self.log.write(.seedsUnreachable, .error, "cluster.address cannot reach any seed; [::] reaches all", bound, now: self.now)
     }
 
     /// Applies newly resolved seed and host addresses.
-    func apply(_ findings: SeedTable.LookupResult) {
+    func apply(_ result: SeedTable.LookupResult) {
         let before = self.addresses.map { self.seeds.addresses(for: $0) }
-        for (seed, reason) in self.seeds.receive(findings, now: self.now) {
-            self.log.say(
+        for (seed, reason) in self.seeds.receive(result, now: self.now) {
+            self.log.write(
                 .lookup,
                 .warning,
                 "cannot look up a seed; will try again",
@@ -106,9 +106,9 @@ extension ClusterRunner {
                 now: self.now
             )
         }
-        self.sayOutOfReach()
-        self.findAddresses()
-        guard self.life == .running, let addresses = self.addresses else { return }
+        self.logIfSeedsUnreachable()
+        self.refreshAddresses()
+        guard self.lifecycle == .running, let addresses = self.addresses else { return }
         let after = self.seeds.addresses(for: addresses)
         if after != before { self.feed(.seeds(after)) }
     }

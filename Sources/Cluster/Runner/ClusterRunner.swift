@@ -28,14 +28,14 @@ final class ClusterRunner: @unchecked Sendable {
     let eventLoop: any EventLoop
     let logger: Logger
     let wallClock: @Sendable () -> UInt64
-    let keeper: OverridePersister
+    let persister: OverridePersister
     let seedLookup: SeedLookup
 
-    var life = Lifecycle.idle
+    var lifecycle = Lifecycle.idle
     /// The gossip machine; nil before the start.
     var machine: GossipMachine?
-    var own: MemberIdentity
-    var facts: MemberMetadata
+    var local: MemberIdentity
+    var metadata: MemberMetadata
     var sealer: PacketSealer
     var opener: PacketOpener
     var seeds: SeedTable
@@ -49,20 +49,20 @@ final class ClusterRunner: @unchecked Sendable {
     )
 
     /// The client for peer queries, which bypass the gossip machine.
-    lazy var inquirer = self.makeInquirer()
+    lazy var queryClient = self.makeQueryClient()
 
     var view: ClusterView?
     /// The latest load and message time of each member in the last view, by name.
-    var heard: [String: MemberLoad] = [:]
+    var memberLoads: [String: MemberLoad] = [:]
     var isJoined = false
     /// How often connections were closed without a response, by the members' addresses.
-    var unanswered: [PeerAddress: Int] = [:]
+    var missingResponses: [PeerAddress: Int] = [:]
     var contacts: SeedDiagnostics
     /// The seed problems that were last logged.
-    var toldSeeds: [ClusterReport.Problem] = []
+    var loggedSeedProblems: [ClusterReport.Problem] = []
     /// The overrides to save, as the machine last reported them.
-    var kept: [BackendOverride] = []
-    var ownLoad = LoadReport()
+    var savedOverrides: [BackendOverride] = []
+    var localLoad = LoadReport()
     var traffic = TrafficCounters()
     var log: DeduplicatingLog
     /// Callers that wait for the results of a path survey.
@@ -73,30 +73,30 @@ final class ClusterRunner: @unchecked Sendable {
     /// The hash of this node's certificates; nil as long as it shares none.
     var certificateDigest: UInt64?
     /// Requests for certificates in progress, by the names of the members asked.
-    var certificateOffers: [String: PendingCertificateRequest] = [:]
+    var certificateRequests: [String: PendingCertificateRequest] = [:]
 
     /// Events that came while another one was being processed.
-    private var waiting: [GossipEvent] = []
+    private var pendingEvents: [GossipEvent] = []
     private var isStepping = false
     /// The identity with a later epoch that the cluster remembers for this node's name, until the machine is restarted.
-    private var outlived: MemberIdentity?
+    private var supersededBy: MemberIdentity?
     /// Another live node with this node's name, until the conflict is resolved.
-    private var namesake: (identity: MemberIdentity, address: PeerAddress)?
+    private var conflictingNode: (identity: MemberIdentity, address: PeerAddress)?
     /// Whether the machine's seeds include members that the former machine knew.
     var hasFormerMembers = false
-    var rebornAt: Duration?
+    var restartedAt: Duration?
     /// The earliest time for the next response to a packet with an outdated epoch.
-    var nextFormerLife = Duration.zero
+    var nextStaleEpochResponse = Duration.zero
 
     /// The time for which the machine wants the next timer event.
     private var wakeAt: Duration?
-    private var alarm: (at: Duration, task: Scheduled<Void>)?
-    var opinionsAt: Duration?
-    var areOpinionsStale = true
+    private var timer: (at: Duration, task: Scheduled<Void>)?
+    var healthReportsAt: Duration?
+    var areHealthReportsStale = true
     var tasks: [RepeatedTask] = []
     var isLookingUp = false
     var nextLookup = Duration.zero
-    var nextHostLook = Duration.zero
+    var nextAddressCheck = Duration.zero
 
     init(
         settings: ClusterSettings,
@@ -117,31 +117,31 @@ final class ClusterRunner: @unchecked Sendable {
         self.logger = logger
         self.wallClock = wallClock
         self.log = DeduplicatingLog(logger)
-        self.keeper = OverridePersister(
+        self.persister = OverridePersister(
             in: settings.stateDirectory,
             nodeName: settings.nodeName,
-            heritage: settings.heritage,
+            adoptionPolicy: settings.adoptionPolicy,
             eventLoop: eventLoop
         )
         self.seedLookup = SeedLookup(eventLoop: eventLoop, settings: settings.lookup)
-        let own = MemberIdentity(name: settings.nodeName, epoch: settings.epoch)
-        self.own = own
-        self.facts = settings.facts
+        let local = MemberIdentity(name: settings.nodeName, epoch: settings.epoch)
+        self.local = local
+        self.metadata = settings.metadata
         let transferMax = settings.gossip.transferMax
         self.sealer = PacketSealer(
-            own: own,
+            local: local,
             cluster: settings.clusterName,
             security: security,
             transferMax: transferMax
         )
         self.opener = PacketOpener(
-            own: own,
+            local: local,
             cluster: settings.clusterName,
             security: security,
             transferMax: transferMax
         )
         self.seeds = SeedTable(settings.seeds)
-        self.contacts = SeedDiagnostics(patience: settings.lookup.patience)
+        self.contacts = SeedDiagnostics(gracePeriod: settings.lookup.gracePeriod)
     }
 
     /// The monotonic time.
@@ -155,8 +155,8 @@ final class ClusterRunner: @unchecked Sendable {
     /// Passes an event to the machine, and carries out the effects that it returns.
     func feed(_ event: GossipEvent) {
         self.eventLoop.assertInEventLoop()
-        self.waiting.append(event)
-        self.work()
+        self.pendingEvents.append(event)
+        self.processEvents()
     }
 
     /// Carries out effects, then processes the events that these have caused.
@@ -165,25 +165,25 @@ final class ClusterRunner: @unchecked Sendable {
         self.isStepping = true
         self.performInOrder(effects)
         self.isStepping = wasStepping
-        self.work()
+        self.processEvents()
     }
 
-    private func work() {
+    private func processEvents() {
         guard !self.isStepping else { return }
         self.isStepping = true
-        while !self.waiting.isEmpty {
-            let event = self.waiting.removeFirst()
+        while !self.pendingEvents.isEmpty {
+            let event = self.pendingEvents.removeFirst()
             guard let effects = self.machine?.step(now: self.moment, event: event) else { continue }
             self.performInOrder(effects)
         }
         self.isStepping = false
-        if let outlived {
-            self.outlived = nil
-            self.beginAnew(after: outlived)
+        if let supersededBy {
+            self.supersededBy = nil
+            self.restartWithNewEpoch(after: supersededBy)
         }
-        if let namesake {
-            self.namesake = nil
-            self.settleName(with: namesake.identity, at: namesake.address)
+        if let conflictingNode {
+            self.conflictingNode = nil
+            self.resolveNameConflict(with: conflictingNode.identity, at: conflictingNode.address)
         }
     }
 
@@ -203,31 +203,31 @@ final class ClusterRunner: @unchecked Sendable {
         case .wake(let time): self.wake(at: time)
         case .publish(let view): self.publish(view)
         case .load(let member, let report): self.receive(report, from: member)
-        case .opinions(let member, let opinions): self.hooks.onOpinions(member, opinions)
-        case .gone(let member): self.forget(member)
-        case .keep(let decisions):
-            self.kept = decisions
-            self.keeper.keep(decisions) { self.log.sayNotKept($0, now: self.now) }
+        case .healthReports(let member, let healthReports): self.hooks.onHealthReports(member, healthReports)
+        case .memberGone(let member): self.forget(member)
+        case .persist(let overrides):
+            self.savedOverrides = overrides
+            self.persister.save(overrides) { self.log.logSaveFailure($0, now: self.now) }
         case .joined: self.joined()
-        case .alone: self.foundNobody()
-        case .nameTaken(let holder, let address): self.namesake = (holder, address)
-        case .outlived(let holder): self.outlived = holder
-        case .surveyed(let findings): self.surveyed(findings)
-        case .found(let question, let list): self.found(list, for: question)
+        case .alone: self.reportAlone()
+        case .nameConflict(let holder, let address): self.conflictingNode = (holder, address)
+        case .staleEpoch(let holder): self.supersededBy = holder
+        case .surveyed(let result): self.completeSurvey(result)
+        case .resolved(let question, let list): self.completeLookup(list, for: question)
         case .certificateDigest(let digest, let member): self.hooks.onCertificateDigest(member.name, digest)
-        case .certificates(let answer, let name): self.gotCertificates(answer, of: name)
-        case .note(let note): note.log(to: self.logger)
+        case .certificates(let response, let name): self.completeCertificateRequest(response, of: name)
+        case .log(let note): note.log(to: self.logger)
         }
     }
 
     private func receive(_ report: LoadReport, from member: MemberIdentity) {
-        if self.heard[member.name]?.identity == member { self.heard[member.name]?.receive(report) }
+        if self.memberLoads[member.name]?.identity == member { self.memberLoads[member.name]?.receive(report) }
         self.hooks.onLoad(member, report, self.now)
     }
 
     /// Drops events that were meant for a former machine.
-    func dropWaiting() {
-        self.waiting = []
+    func dropPendingEvents() {
+        self.pendingEvents = []
         self.wakeAt = nil
     }
 
@@ -235,34 +235,34 @@ final class ClusterRunner: @unchecked Sendable {
 
     private func wake(at time: Duration) {
         self.wakeAt = time
-        self.setAlarm()
+        self.setTimer()
     }
 
     /// Schedules the timer for the wanted time; an earlier one is left alone, and scheduled again when it fires.
-    private func setAlarm() {
-        guard let wakeAt = self.wakeAt, self.life != .closed else { return }
-        if let alarm = self.alarm {
-            if alarm.at <= wakeAt { return }
-            alarm.task.cancel()
+    private func setTimer() {
+        guard let wakeAt = self.wakeAt, self.lifecycle != .closed else { return }
+        if let timer = self.timer {
+            if timer.at <= wakeAt { return }
+            timer.task.cancel()
         }
         let deadline = NIODeadline.uptimeNanoseconds(0) + TimeAmount(wakeAt)
-        let task = self.eventLoop.scheduleTask(deadline: deadline) { self.ring() }
-        self.alarm = (wakeAt, task)
+        let task = self.eventLoop.scheduleTask(deadline: deadline) { self.timerFired() }
+        self.timer = (wakeAt, task)
     }
 
-    private func ring() {
-        self.alarm = nil
+    private func timerFired() {
+        self.timer = nil
         guard let wakeAt = self.wakeAt else { return }
         if self.now >= wakeAt {
             self.wakeAt = nil
             self.feed(.timer)
         }
-        self.setAlarm()
+        self.setTimer()
     }
 
-    func stopAlarm() {
+    func stopTimer() {
         self.wakeAt = nil
-        self.alarm?.task.cancel()
-        self.alarm = nil
+        self.timer?.task.cancel()
+        self.timer = nil
     }
 }

@@ -29,7 +29,7 @@ struct MemberLoad {
     }
 
     /// Clears the load of a member that is gone.
-    mutating func void() {
+    mutating func clear() {
         self.load = LoadReport()
         self.rates = [:]
     }

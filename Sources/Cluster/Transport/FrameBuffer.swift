@@ -6,7 +6,7 @@ struct FrameBuffer {
         /// More bytes are needed.
         case incomplete
         /// The start of the frame, returned once, which is enough to decide whether to read the rest.
-        case begun([UInt8])
+        case header([UInt8])
         case complete([UInt8])
         /// The length is 0 or exceeds the limit.
         case oversized
@@ -16,15 +16,15 @@ struct FrameBuffer {
     static let prefixSize = 4
 
     private let sizeMax: Int
-    private let beginningSize: Int
+    private let headerSize: Int
     private var bytes = ByteBuffer()
-    private var isBegun = false
+    private var didReturnHeader = false
 
     /// Creates a buffer for a frame of up to `sizeMax` bytes, excluding the prefix, which yields its first `headerSize`
     /// bytes early.
-    init(sizeMax: Int, beginningSize: Int) {
+    init(sizeMax: Int, headerSize: Int) {
         self.sizeMax = sizeMax
-        self.beginningSize = beginningSize
+        self.headerSize = headerSize
     }
 
     var count: Int { self.bytes.readableBytes }
@@ -45,9 +45,9 @@ struct FrameBuffer {
         let size = Int(length)
         let start = self.bytes.readerIndex + Self.prefixSize
         let available = self.bytes.readableBytes - Self.prefixSize
-        if !self.isBegun, available >= min(size, self.beginningSize) {
-            self.isBegun = true
-            return .begun(self.bytes.getBytes(at: start, length: min(size, self.beginningSize)) ?? [])
+        if !self.didReturnHeader, available >= min(size, self.headerSize) {
+            self.didReturnHeader = true
+            return .header(self.bytes.getBytes(at: start, length: min(size, self.headerSize)) ?? [])
         }
         guard available >= size, let frame = self.bytes.getBytes(at: start, length: size) else { return .incomplete }
         return .complete(frame)

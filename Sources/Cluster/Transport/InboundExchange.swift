@@ -10,9 +10,9 @@ final class InboundExchange: ChannelInboundHandler {
         /// Reading the request.
         case reading(FrameBuffer)
         /// Writing the response.
-        case answered
+        case responding
         /// Further input is ignored.
-        case over
+        case closed
     }
 
     private let server: GossipTCPServer
@@ -25,11 +25,11 @@ final class InboundExchange: ChannelInboundHandler {
 
     init(server: GossipTCPServer) {
         self.server = server
-        self.state = .reading(FrameBuffer(sizeMax: server.frameMax, beginningSize: SealHeader.sizeMax))
+        self.state = .reading(FrameBuffer(sizeMax: server.frameMax, headerSize: SealHeader.sizeMax))
     }
 
-    var isAnswered: Bool {
-        if case .answered = self.state { true } else { false }
+    var isResponding: Bool {
+        if case .responding = self.state { true } else { false }
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -46,7 +46,7 @@ final class InboundExchange: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard case .reading(var frame) = self.state else { return }
         // Replaces the state first, so that the buffer has a single owner and is not copied when it changes.
-        self.state = .over
+        self.state = .closed
         let bytes = self.unwrapInboundIn(data)
         frame.append(bytes)
         self.bufferedBytes += bytes.readableBytes
@@ -56,19 +56,19 @@ final class InboundExchange: ChannelInboundHandler {
             case .incomplete:
                 self.state = .reading(frame)
                 return
-            case .begun(let beginning):
-                if let fault = self.server.owner.foresee(beginning) { return self.drop(fault) }
+            case .header(let header):
+                if let reason = self.server.callbacks.precheck(header) { return self.drop(reason) }
             case .oversized:
                 return self.drop(.oversized)
             case .complete(let request):
-                return self.answer(request)
+                return self.respond(request)
             }
         }
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        if case .reading = self.state { self.server.owner.ended(.failed, self.source, self.bufferedBytes) }
-        self.state = .over
+        if case .reading = self.state { self.server.callbacks.ended(.failed, self.source, self.bufferedBytes) }
+        self.state = .closed
         self.deadline?.cancel()
         self.server.closed(self)
         self.context = nil
@@ -80,12 +80,12 @@ final class InboundExchange: ChannelInboundHandler {
 
     /// Closes the connection at once.
     func close() {
-        self.state = .over
+        self.state = .closed
         self.context?.close(promise: nil)
     }
 
     /// Drops the bytes that were read, and closes the connection.
-    func giveWay() {
+    func evict() {
         self.release()
         self.close()
     }
@@ -95,30 +95,30 @@ final class InboundExchange: ChannelInboundHandler {
         self.bufferedBytes = 0
     }
 
-    private func answer(_ request: [UInt8]) {
+    private func respond(_ request: [UInt8]) {
         self.release()
-        guard let answer = self.server.owner.answer(request, self.source), let context = self.context else {
+        guard let response = self.server.callbacks.respond(request, self.source), let context = self.context else {
             return self.close()
         }
-        self.state = .answered
+        self.state = .responding
         let written = context.eventLoop.makePromise(of: Void.self)
         let exchange = NIOLoopBound(self, eventLoop: context.eventLoop)
         written.futureResult.whenComplete { result in
             let isWritten = if case .success = result { true } else { false }
-            exchange.value.server.owner.answered(isWritten, answer.count)
+            exchange.value.server.callbacks.responded(isWritten, response.count)
             exchange.value.close()
         }
-        let bytes = FrameBuffer.encode(answer, allocator: context.channel.allocator)
+        let bytes = FrameBuffer.encode(response, allocator: context.channel.allocator)
         context.writeAndFlush(self.wrapOutboundOut(bytes), promise: written)
     }
 
-    private func drop(_ fault: PacketDropReason) {
-        self.server.owner.dropped(fault, self.source, self.bufferedBytes)
+    private func drop(_ reason: PacketDropReason) {
+        self.server.callbacks.dropped(reason, self.source, self.bufferedBytes)
         self.close()
     }
 
     private func end(_ outcome: TrafficCounters.Outcome) {
-        if case .reading = self.state { self.server.owner.ended(outcome, self.source, self.bufferedBytes) }
+        if case .reading = self.state { self.server.callbacks.ended(outcome, self.source, self.bufferedBytes) }
         self.close()
     }
 }

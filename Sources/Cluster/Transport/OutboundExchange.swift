@@ -7,13 +7,13 @@ final class OutboundExchange: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     enum Outcome {
-        case answered([UInt8])
+        case responded([UInt8])
         /// The response failed the header check after this many bytes.
         case dropped(PacketDropReason, bytes: Int)
         /// The member could not be reached, or the connection broke.
         case failed
         /// The member accepted the connection, and closed it without a response.
-        case unanswered
+        case noResponse
         /// The connect or the response timed out.
         case timeout(isConnected: Bool)
     }
@@ -25,15 +25,15 @@ final class OutboundExchange: ChannelInboundHandler {
 
     private let request: [UInt8]
     private var frame: FrameBuffer
-    private let foresee: ([UInt8]) -> PacketDropReason?
+    private let precheck: ([UInt8]) -> PacketDropReason?
     private var context: ChannelHandlerContext?
-    private var isOver = false
+    private var isFinished = false
     private var isConnected = false
 
-    init(request: [UInt8], frame: FrameBuffer, foresee: @escaping ([UInt8]) -> PacketDropReason?) {
+    init(request: [UInt8], frame: FrameBuffer, precheck: @escaping ([UInt8]) -> PacketDropReason?) {
         self.request = request
         self.frame = frame
-        self.foresee = foresee
+        self.precheck = precheck
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -45,46 +45,46 @@ final class OutboundExchange: ChannelInboundHandler {
     }
 
     func channelActive(context: ChannelHandlerContext) {
-        guard !self.isOver else { return context.close(promise: nil) }
+        guard !self.isFinished else { return context.close(promise: nil) }
         self.isConnected = true
         let bytes = FrameBuffer.encode(self.request, allocator: context.channel.allocator)
         context.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil)
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard !self.isOver else { return }
+        guard !self.isFinished else { return }
         self.frame.append(self.unwrapInboundIn(data))
         while true {
             switch self.frame.next() {
             case .incomplete:
                 return
-            case .begun(let beginning):
-                if let fault = self.foresee(beginning) {
-                    return self.end(.dropped(fault, bytes: self.frame.count))
+            case .header(let header):
+                if let reason = self.precheck(header) {
+                    return self.end(.dropped(reason, bytes: self.frame.count))
                 }
             case .oversized:
                 return self.end(.dropped(.oversized, bytes: self.frame.count))
-            case .complete(let answer):
-                return self.end(.answered(answer))
+            case .complete(let response):
+                return self.end(.responded(response))
             }
         }
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        self.end(self.isConnected ? .unanswered : .failed)
+        self.end(self.isConnected ? .noResponse : .failed)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         // A peer that closes without reading the whole request causes a reset.
-        self.end(self.isConnected ? .unanswered : .failed)
+        self.end(self.isConnected ? .noResponse : .failed)
     }
 
     func timeOut() { self.end(.timeout(isConnected: self.isConnected)) }
 
     /// Completes the exchange, at most once.
     func end(_ end: Outcome) {
-        guard !self.isOver else { return }
-        self.isOver = true
+        guard !self.isFinished else { return }
+        self.isFinished = true
         self.deadline?.cancel()
         self.context?.close(promise: nil)
         let completion = self.completion

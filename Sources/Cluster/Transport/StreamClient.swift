@@ -40,14 +40,14 @@ final class GossipTCPClient {
         to address: SocketAddress,
         request: [UInt8],
         timeout: TimeAmount? = nil,
-        foresee: @escaping ([UInt8]) -> PacketDropReason?,
+        precheck: @escaping ([UInt8]) -> PacketDropReason?,
         completion: @escaping (OutboundExchange.Outcome) -> Void
     ) -> Bool {
         guard self.exchanges.count < self.exchangesMax else { return false }
         let exchange = OutboundExchange(
             request: request,
-            frame: FrameBuffer(sizeMax: self.frameMax, beginningSize: SealHeader.sizeMax),
-            foresee: foresee
+            frame: FrameBuffer(sizeMax: self.frameMax, headerSize: SealHeader.sizeMax),
+            precheck: precheck
         )
         exchange.completion = { [weak self, weak exchange] end in
             self?.exchanges.removeAll { $0 === exchange }

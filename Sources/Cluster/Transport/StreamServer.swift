@@ -17,18 +17,18 @@ final class GossipTCPServer: @unchecked Sendable {
 
     struct Callbacks {
         /// Returns a reason to drop a request, given its header.
-        var foresee: ([UInt8]) -> PacketDropReason?
+        var precheck: ([UInt8]) -> PacketDropReason?
         /// Returns the response to a request, or nil to close the connection.
-        var answer: ([UInt8], SocketAddress?) -> [UInt8]?
+        var respond: ([UInt8], SocketAddress?) -> [UInt8]?
         /// A request was dropped after this many bytes.
         var dropped: (PacketDropReason, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
         var ended: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
         /// Reports whether a response was written, and its size.
-        var answered: (Bool, Int) -> Void
+        var responded: (Bool, Int) -> Void
     }
 
-    let owner: Callbacks
+    let callbacks: Callbacks
     let frameMax: Int
     let timeout: TimeAmount
     private let eventLoop: any EventLoop
@@ -37,8 +37,8 @@ final class GossipTCPServer: @unchecked Sendable {
     private var connections: [InboundExchange] = []
     private var bufferedBytes = 0
 
-    init(owner: Callbacks, frameMax: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
-        self.owner = owner
+    init(callbacks: Callbacks, frameMax: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
+        self.callbacks = callbacks
         self.frameMax = frameMax
         self.timeout = timeout
         self.eventLoop = eventLoop
@@ -76,9 +76,9 @@ final class GossipTCPServer: @unchecked Sendable {
     func opened(_ connection: InboundExchange) {
         self.connections.append(connection)
         guard self.connections.count > Self.connectionsMax else { return }
-        let index = self.connections.firstIndex { !$0.isAnswered } ?? self.connections.count - 1
+        let index = self.connections.firstIndex { !$0.isResponding } ?? self.connections.count - 1
         let oldest = self.connections.remove(at: index)
-        self.owner.ended(.refused, oldest.source, oldest.bufferedBytes)
+        self.callbacks.ended(.rejected, oldest.source, oldest.bufferedBytes)
         oldest.close()
     }
 
@@ -96,8 +96,8 @@ final class GossipTCPServer: @unchecked Sendable {
         while self.bufferedBytes > self.frameMax * Self.framesMax {
             let largest = self.connections.max { $0.bufferedBytes < $1.bufferedBytes }
             guard let largest, largest !== connection, largest.bufferedBytes > 0 else { return false }
-            self.owner.ended(.refused, largest.source, largest.bufferedBytes)
-            largest.giveWay()
+            self.callbacks.ended(.rejected, largest.source, largest.bufferedBytes)
+            largest.evict()
         }
         return true
     }

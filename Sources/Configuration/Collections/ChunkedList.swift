@@ -34,7 +34,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
     }
 
     /// Keeps only the first `count` elements.
-    package mutating func shorten(to count: Int) {
+    package mutating func truncate(to count: Int) {
         while endIndex > count {
             chunks[chunks.count - 1].removeLast()
             if chunks[chunks.count - 1].isEmpty { chunks.removeLast() }

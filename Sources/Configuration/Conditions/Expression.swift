@@ -29,32 +29,32 @@ package indirect enum ConditionExpression: Hashable {
     }
 
     /// Simplifies the expression for a given listener.
-    package func resolved(_ facts: ListenerInfo) -> Self {
+    package func resolved(_ listener: ListenerInfo) -> Self {
         switch self {
         case .constant, .condition, .unknown: return self
-        case .secure: return .constant(facts.isSecure)
-        case .port(let port): return .constant(facts.port == port)
-        case .not(let inner): return inner.resolved(facts).opposite(facts)
-        case .all(let parts): return Self.joined(parts, facts, neutral: true)
-        case .any(let parts): return Self.joined(parts, facts, neutral: false)
+        case .secure: return .constant(listener.isSecure)
+        case .port(let port): return .constant(listener.port == port)
+        case .not(let inner): return inner.resolved(listener).negated(listener)
+        case .all(let parts): return Self.joined(parts, listener, neutral: true)
+        case .any(let parts): return Self.joined(parts, listener, neutral: false)
         }
     }
 
     /// The negated expression, resolved for a listener.
-    private func opposite(_ facts: ListenerInfo) -> Self {
+    private func negated(_ listener: ListenerInfo) -> Self {
         switch self {
         case .constant(let value): .constant(!value)
-        case .condition(let condition): .condition(condition.opposite)
+        case .condition(let condition): .condition(condition.negated)
         case .not(let inner): inner
         case .secure, .port, .unknown: self
-        case .all(let parts): Self.joined(parts.map { .not($0) }, facts, neutral: false)
-        case .any(let parts): Self.joined(parts.map { .not($0) }, facts, neutral: true)
+        case .all(let parts): Self.joined(parts.map { .not($0) }, listener, neutral: false)
+        case .any(let parts): Self.joined(parts.map { .not($0) }, listener, neutral: true)
         }
     }
 
-    private static func joined(_ parts: [Self], _ facts: ListenerInfo, neutral: Bool) -> Self {
+    private static func joined(_ parts: [Self], _ listener: ListenerInfo, neutral: Bool) -> Self {
         var rest: [Self] = []
-        for part in parts.map({ $0.resolved(facts) }) {
+        for part in parts.map({ $0.resolved(listener) }) {
             switch part {
             case .constant(neutral): continue
             case .constant: return .constant(!neutral)
@@ -93,7 +93,7 @@ package indirect enum ConditionExpression: Hashable {
     package func alternatives(isNegated: Bool = false) -> [[Condition?]]? {
         switch self {
         case .constant(let value): return value != isNegated ? [[]] : []
-        case .condition(let condition): return [[isNegated ? condition.opposite : condition]]
+        case .condition(let condition): return [[isNegated ? condition.negated : condition]]
         case .secure, .port, .unknown: return [[nil]]
         case .not(let inner): return inner.alternatives(isNegated: !isNegated)
         case .all(let parts): return isNegated ? Self.sum(parts, isNegated) : Self.product(parts, isNegated)

@@ -4,26 +4,26 @@ extension Match {
     /// Set `replacesPrefix` if the route rewrites a path prefix, which requires `path_prefix`.
     package func settings(replacesPrefix: Bool) -> Settings {
         var settings = Settings()
-        settings["host"] = Self.one(of: hosts)
-        settings["sni"] = Self.one(of: serverNames)
-        settings["tls"] = speaksTLS.map { .text("\($0)") }
+        settings["host"] = Self.scalarOrList(of: hosts)
+        settings["sni"] = Self.scalarOrList(of: serverNames)
+        settings["tls"] = usesTLS.map { .text("\($0)") }
         switch path {
         case .any: if replacesPrefix { settings["path_prefix"] = "/" }
         case .exact(let path): settings["path"] = .text(path)
         case .prefix(let path): settings["path_prefix"] = .text(path)
-        case .expression(let expression): settings["path_regex"] = .text(expression)
+        case .regex(let expression): settings["path_regex"] = .text(expression)
         }
-        settings["methods"] = Self.one(of: methods)
+        settings["methods"] = Self.scalarOrList(of: methods)
         for value in values { settings[[value.key, value.name]] = value.test.setting }
         if let client {
-            let networks = Self.one(of: client.networks) ?? []
+            let networks = Self.scalarOrList(of: client.networks) ?? []
             settings["client"] = client.isNegated ? ["not": networks] : networks
         }
         return settings
     }
 
     /// A list, or its only element; nil for an empty one.
-    private static func one(of values: [String]) -> Setting? {
+    private static func scalarOrList(of values: [String]) -> Setting? {
         guard values.count != 1 else { return .text(values[0]) }
         return values.isEmpty ? nil : .list(values.map { .text($0) })
     }
@@ -35,7 +35,7 @@ extension Match.Test {
         case .present(let isPresent): ["present": .text("\(isPresent)")]
         case .exact(let text): .text(text)
         case .prefix(let text): ["prefix": .text(text)]
-        case .expression(let text): ["regex": .text(text)]
+        case .regex(let text): ["regex": .text(text)]
         }
     }
 }

@@ -11,7 +11,7 @@ package struct Match: Equatable {
     /// SNI names; empty matches every client.
     package var serverNames: [String] = []
     /// For TLS passthrough, whether the client must or must not use TLS; nil matches both.
-    package var speaksTLS: Bool?
+    package var usesTLS: Bool?
 
     /// A match with a condition on the path alone.
     package init(path: Path = .any) { self.path = path }
@@ -21,7 +21,7 @@ package struct Match: Equatable {
         case exact(String)
         /// A prefix that ends at a segment boundary.
         case prefix(String)
-        case expression(String)
+        case regex(String)
     }
 
     /// A condition on a header, cookie or query parameter.
@@ -37,7 +37,7 @@ package struct Match: Equatable {
         case present(Bool)
         case exact(String)
         case prefix(String)
-        case expression(String)
+        case regex(String)
     }
 
     /// Networks that a client has to be in, or must not be in.
@@ -58,12 +58,12 @@ package struct MatchBuilder {
     private static let matchLimit = 512
 
     /// Whether the route rejects requests, so that matching too many is safer than too few.
-    package var refuses: Bool
+    package var rejects: Bool
     /// Whether conditions that Apus cannot negate are written as regular expressions.
-    package var writesOpposites: Bool
+    package var negatesWithRegex: Bool
 
-    package init(refuses: Bool = false, writesOpposites: Bool = false) {
-        (self.refuses, self.writesOpposites) = (refuses, writesOpposites)
+    package init(rejects: Bool = false, negatesWithRegex: Bool = false) {
+        (self.rejects, self.negatesWithRegex) = (rejects, negatesWithRegex)
     }
 
     /// Returns the matches equivalent to an expression: empty if it is never true, nil if it cannot be expressed.
@@ -73,7 +73,7 @@ package struct MatchBuilder {
         for conditions in alternatives {
             // Fail closed on an unknown condition: a rejecting route omits the condition, and any other route is
             // dropped.
-            if !refuses, conditions.contains(nil) { continue }
+            if !rejects, conditions.contains(nil) { continue }
             var matches = [Match()]
             for condition in conditions.compactMap({ $0 }) {
                 var next: [Match] = []
@@ -105,14 +105,14 @@ package struct MatchBuilder {
             guard !condition.isNegated, let names = Self.hosts(condition.patterns) else { return nil }
             changed.serverNames = match.serverNames.isEmpty ? names : match.serverNames.filter(names.contains)
             return changed.serverNames.isEmpty ? [] : [changed]
-        case .hello:
-            guard match.speaksTLS != condition.isNegated else { return [] }
-            changed.speaksTLS = !condition.isNegated
+        case .clientHello:
+            guard match.usesTLS != condition.isNegated else { return [] }
+            changed.usesTLS = !condition.isNegated
             return [changed]
         case .host: return addingHost(condition, to: match)
         case .path:
             return paths(condition).compactMap { path in
-                guard let both = Match.Path.both(match.path, path) else { return nil }
+                guard let both = Match.Path.intersection(match.path, path) else { return nil }
                 changed.path = both
                 return changed
             }
@@ -129,11 +129,11 @@ package struct MatchBuilder {
         for pattern in patterns {
             switch pattern.kind {
             case .exact: methods.append(pattern.text)
-            case .expression:
+            case .regexSearch:
                 let names = pattern.text.filter { !"^$()?:".contains($0) }.split(separator: "|").map(String.init)
                 guard names.allSatisfy({ $0.allSatisfy(\.isLetter) }) else { return nil }
                 methods += names
-            case .prefix, .suffix, .part, .whole, .anything: return nil
+            case .prefix, .suffix, .substring, .whole, .anything: return nil
             }
         }
         return methods.map { $0.uppercased() }.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
@@ -152,7 +152,7 @@ package struct MatchBuilder {
             switch pattern.kind {
             case .exact: break
             case .suffix where name.hasPrefix("."): name = "*" + name
-            case .prefix, .suffix, .part, .expression, .whole, .anything: return nil
+            case .prefix, .suffix, .substring, .regexSearch, .whole, .anything: return nil
             }
             if !hosts.contains(name) { hosts.append(name) }
         }
@@ -165,12 +165,12 @@ package struct MatchBuilder {
             changed.hosts = match.hosts.isEmpty ? hosts : Self.common(match.hosts, hosts)
             return changed.hosts.isEmpty ? [] : [changed]
         }
-        guard !condition.isNegated || writesOpposites else { return nil }
+        guard !condition.isNegated || negatesWithRegex else { return nil }
         // The Host header may include a port.
-        var expression = Pattern.expression(of: condition.patterns.map { Pattern(kind: $0.kind, text: $0.text) })
+        var expression = Pattern.regex(of: condition.patterns.map { Pattern(kind: $0.kind, text: $0.text) })
         let mayEnd = condition.patterns.contains { $0.kind == .exact || $0.kind == .suffix || $0.text.hasSuffix("$") }
         if mayEnd { expression = "(?:\(expression))(?::[0-9]+)?" }
-        let test = Match.Test.expression("(?i)" + (condition.isNegated ? Pattern.opposite(of: expression) : expression))
+        let test = Match.Test.regex("(?i)" + (condition.isNegated ? Pattern.negated(of: expression) : expression))
         return adding(test, "headers", "host", to: match)
     }
 

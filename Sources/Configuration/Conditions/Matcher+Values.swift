@@ -2,43 +2,43 @@
 
 extension MatchBuilder {
     /// Up to this many paths get a route each; more become one regular expression.
-    private static let pathsApart = 4
+    private static let maxSeparatePaths = 4
 
     /// Converts a path condition to the equivalent path matches.
     package func paths(_ condition: Condition) -> [Match.Path] {
         guard !condition.isNegated else {
-            let expression = Pattern.expression(of: condition.patterns)
-            return [.expression(Pattern.opposite(of: expression))]
+            let expression = Pattern.regex(of: condition.patterns)
+            return [.regex(Pattern.negated(of: expression))]
         }
         let paths = condition.patterns.map(path)
-        let arePlain = paths.allSatisfy { if case .expression = $0 { false } else { true } }
-        guard paths.count > 1, !arePlain || paths.count > Self.pathsApart else { return paths }
-        return [.expression(Pattern.expression(of: condition.patterns))]
+        let arePlain = paths.allSatisfy { if case .regex = $0 { false } else { true } }
+        guard paths.count > 1, !arePlain || paths.count > Self.maxSeparatePaths else { return paths }
+        return [.regex(Pattern.regex(of: condition.patterns))]
     }
 
     private func path(_ pattern: Pattern) -> Match.Path {
-        let text = Self.encoded(pattern.text)
+        let text = Self.percentEncoded(pattern.text)
         switch pattern.kind {
         case .anything: return .any
         case .exact where !pattern.ignoresCase: return .exact(text)
         case .prefix where text == "/" || text.isEmpty: return .any
         case .prefix where !pattern.ignoresCase:
-            if text.hasSuffix("/") { return .prefix(Self.withoutFinalSlash(text)) }
+            if text.hasSuffix("/") { return .prefix(Self.withoutTrailingSlash(text)) }
             // Other proxies also match a prefix that ends mid-segment, and requests they reject must stay rejected.
             let endsSegment = text.last.map { $0.isLetter || $0.isNumber } ?? false
-            return refuses || !endsSegment ? .expression(pattern.expression) : .prefix(text)
-        case .exact, .prefix, .suffix, .part, .expression, .whole: return .expression(pattern.expression)
+            return rejects || !endsSegment ? .regex(pattern.regex) : .prefix(text)
+        case .exact, .prefix, .suffix, .substring, .regexSearch, .whole: return .regex(pattern.regex)
         }
     }
 
-    package static func withoutFinalSlash(_ path: String) -> String {
+    package static func withoutTrailingSlash(_ path: String) -> String {
         var path = path[...]
         while path.count > 1, path.hasSuffix("/") { path.removeLast() }
         return String(path)
     }
 
     /// Percent-encodes a path, because nginx and HAProxy compare decoded paths.
-    static func encoded(_ path: String) -> String {
+    static func percentEncoded(_ path: String) -> String {
         path.utf8.map { byte in
             (0x21...0x7E).contains(byte) && byte != UInt8(ascii: "?") && byte != UInt8(ascii: "#")
                 ? String(UnicodeScalar(byte))
@@ -50,21 +50,21 @@ extension MatchBuilder {
     func adding(_ condition: Condition, _ key: String, _ name: String, to match: Match) -> [Match]? {
         let isAnything = condition.patterns.contains { $0.kind == .anything }
         if isAnything { return adding(.present(!condition.isNegated), key, name, to: match) }
-        let expression = Pattern.expression(of: condition.patterns)
+        let expression = Pattern.regex(of: condition.patterns)
         if condition.isNegated {
-            guard writesOpposites else { return nil }
+            guard negatesWithRegex else { return nil }
             return (adding(.present(false), key, name, to: match) ?? [])
-                + (adding(.expression(Pattern.opposite(of: expression)), key, name, to: match) ?? [])
+                + (adding(.regex(Pattern.negated(of: expression)), key, name, to: match) ?? [])
         }
         guard condition.patterns.count == 1, let pattern = condition.patterns.first, !pattern.ignoresCase else {
-            return adding(.expression(expression), key, name, to: match)
+            return adding(.regex(expression), key, name, to: match)
         }
         switch pattern.kind {
         // Other proxies treat a missing value as empty.
         case .exact where pattern.text.isEmpty: return adding(.present(false), key, name, to: match)
         case .exact: return adding(.exact(pattern.text), key, name, to: match)
         case .prefix: return adding(.prefix(pattern.text), key, name, to: match)
-        default: return adding(.expression(expression), key, name, to: match)
+        default: return adding(.regex(expression), key, name, to: match)
         }
     }
 
@@ -82,7 +82,7 @@ extension MatchBuilder {
         case (_, .present(true)): return [match]
         case (.present(true), _): changed.values[index].test = test
         case (.exact, .exact): return []
-        default: changed.values[index].test = .expression("(?=(?:\(test.expression))$)(?:\(own.expression))")
+        default: changed.values[index].test = .regex("(?=(?:\(test.expression))$)(?:\(own.expression))")
         }
         return [changed]
     }
@@ -95,14 +95,14 @@ extension Match.Test {
         case .present: ".*"
         case .exact(let text): Pattern.escaped(text)
         case .prefix(let text): Pattern.escaped(text) + ".*"
-        case .expression(let text): text
+        case .regex(let text): text
         }
     }
 }
 
 extension Match.Path {
     /// The intersection of two path matches; nil if it is empty.
-    static func both(_ one: Self, _ other: Self) -> Self? {
+    static func intersection(_ one: Self, _ other: Self) -> Self? {
         switch (one, other) {
         case (.any, let path), (let path, .any): return path
         case (.exact(let one), .exact(let other)): return one == other ? .exact(one) : nil
@@ -110,16 +110,16 @@ extension Match.Path {
             return covers(prefix, path) ? .exact(path) : nil
         case (.prefix(let one), .prefix(let other)):
             return covers(one, other) ? .prefix(other) : covers(other, one) ? .prefix(one) : nil
-        case (.expression(let expression), .prefix(let prefix)), (.prefix(let prefix), .expression(let expression)):
-            if expression.hasPrefix(Pattern.escaped(prefix) + "/") { return .expression(expression) }
-            return .expression("(?=\(Pattern.escaped(prefix))(?:/|$))(?:\(expression))")
-        case (.expression(let expression), .exact(let path)), (.exact(let path), .expression(let expression)):
+        case (.regex(let expression), .prefix(let prefix)), (.prefix(let prefix), .regex(let expression)):
+            if expression.hasPrefix(Pattern.escaped(prefix) + "/") { return .regex(expression) }
+            return .regex("(?=\(Pattern.escaped(prefix))(?:/|$))(?:\(expression))")
+        case (.regex(let expression), .exact(let path)), (.exact(let path), .regex(let expression)):
             if let isMatch = Pattern(kind: .whole, text: expression).matches(path) {
                 return isMatch ? .exact(path) : nil
             }
-            return .expression("(?=\(Pattern.escaped(path))$)(?:\(expression))")
-        case (.expression(let one), .expression(let other)):
-            return one == other ? .expression(one) : .expression("(?=(?:\(other))$)(?:\(one))")
+            return .regex("(?=\(Pattern.escaped(path))$)(?:\(expression))")
+        case (.regex(let one), .regex(let other)):
+            return one == other ? .regex(one) : .regex("(?=(?:\(other))$)(?:\(one))")
         }
     }
 

@@ -10,10 +10,10 @@ extension Pattern {
     ///
     /// - Returns: Nil if the pattern is invalid or too expensive.
     package func matches(_ value: String) -> Bool? {
-        let isSearch = kind == .expression
+        let isSearch = kind == .regexSearch
         var options = UInt32(PCRE2_DOLLAR_ENDONLY) | (ignoresCase ? UInt32(PCRE2_CASELESS) : 0)
         if !isSearch { options |= UInt32(PCRE2_ANCHORED) | UInt32(PCRE2_ENDANCHORED) | UInt32(PCRE2_DOTALL) }
-        let source = isSearch ? text : expression
+        let source = isSearch ? text : regex
         var (errorCode, errorOffset): (CInt, Int) = (0, 0)
         let code = pcre2_compile_8(source, source.utf8.count, options, &errorCode, &errorOffset, nil)
         let (context, data) = (pcre2_match_context_create_8(nil), pcre2_match_data_create_8(1, nil))

@@ -4,9 +4,9 @@ package struct Pattern: Hashable {
         case exact
         case prefix
         case suffix
-        case part
+        case substring
         /// A regex that matches anywhere in the value.
-        case expression
+        case regexSearch
         /// A regex that must match the whole value.
         case whole
         /// Any value matches.
@@ -28,25 +28,25 @@ package struct Pattern: Hashable {
     package static func exact(_ text: String) -> Self { Self(kind: .exact, text: text) }
 
     /// The equivalent full-match regex, with an inline flag if it ignores case.
-    package var expression: String {
+    package var regex: String {
         let plain = Self.escaped(text)
-        let expression =
+        let regex =
             switch kind {
             case .exact: plain
             case .prefix: plain + ".*"
             case .suffix: ".*" + plain
-            case .part: ".*\(plain).*"
-            case .expression: PatternConversion.whole(text).expression
+            case .substring: ".*\(plain).*"
+            case .regexSearch: PatternConversion.fullMatchRegex(text).expression
             case .whole: text
             case .anything: ".*"
             }
-        return ignoresCase && !expression.hasPrefix("(?i)") ? "(?i)" + expression : expression
+        return ignoresCase && !regex.hasPrefix("(?i)") ? "(?i)" + regex : regex
     }
 
     /// Returns one regex that matches any of the patterns.
-    package static func expression(of patterns: [Self]) -> String {
-        guard patterns.count > 1 else { return patterns.first?.expression ?? ".*" }
-        let all = patterns.map(\.expression)
+    package static func regex(of patterns: [Self]) -> String {
+        guard patterns.count > 1 else { return patterns.first?.regex ?? ".*" }
+        let all = patterns.map(\.regex)
         if all.allSatisfy({ $0.hasPrefix("(?i)") }) {
             return "(?i)" + all.map { $0.dropFirst(4) }.joined(separator: "|")
         }
@@ -67,14 +67,14 @@ package struct Pattern: Hashable {
         case .exact: return group
         case .prefix: return group + ".*"
         case .suffix: return ".*" + group
-        case .part, .expression, .whole, .anything: return nil
+        case .substring, .regexSearch, .whole, .anything: return nil
         }
     }
 
     /// The regular expression for all values that another one does not match.
-    package static func opposite(of expression: String) -> String {
-        let isOne = !expression.utf8.contains(UInt8(ascii: "|"))
-        return isOne ? "(?!\(expression)$).*" : "(?!(?:\(expression))$).*"
+    package static func negated(of regex: String) -> String {
+        let isOne = !regex.utf8.contains(UInt8(ascii: "|"))
+        return isOne ? "(?!\(regex)$).*" : "(?!(?:\(regex))$).*"
     }
 
     /// Escapes regex metacharacters.
@@ -98,7 +98,7 @@ package struct Condition: Hashable {
         /// The SNI name, for TLS passthrough.
         case serverName
         /// Whether the client sent a ClientHello, for TLS passthrough.
-        case hello
+        case clientHello
     }
 
     package var subject: Subject
@@ -111,5 +111,5 @@ package struct Condition: Hashable {
         (self.subject, self.patterns, self.isNegated) = (subject, patterns, isNegated)
     }
 
-    var opposite: Self { Self(subject: subject, patterns: patterns, isNegated: !isNegated) }
+    var negated: Self { Self(subject: subject, patterns: patterns, isNegated: !isNegated) }
 }

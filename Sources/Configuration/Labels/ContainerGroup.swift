@@ -15,17 +15,17 @@ struct ContainerGroup {
     /// The name of the group's default pool.
     var pool: String {
         guard let service = containers[0].service else { return "container" }
-        let name = NameSyntax.nameLike(service.name, length: 32)
+        let name = NameSyntax.sanitizedName(service.name, length: 32)
         return NameSyntax.isName(name) ? name : "service"
     }
 
     /// Groups the enabled containers by Compose service, then merges groups with identical routes.
     static func groups(of containers: [Container]) -> [Self] {
-        let labelled = containers.filter(\.isLabelled).sorted { ($0.created, $0.name) < ($1.created, $1.name) }
+        let labelled = containers.filter(\.isEnabled).sorted { ($0.created, $0.name) < ($1.created, $1.name) }
         let services = joined(labelled.map { [$0] }) { group in
             group[0].service.map { "\($0.project)/\($0.name)" }
         }
-        return joined(services) { $0[$0.count - 1].claims }.map { group in
+        return joined(services) { $0[$0.count - 1].routingFingerprint }.map { group in
             Self(containers: group.sorted { ($0.created, $0.name) < ($1.created, $1.name) })
         }
     }
@@ -33,14 +33,14 @@ struct ContainerGroup {
     /// Merges groups with the same key at the position of the first; groups without a key stay separate.
     private static func joined(_ groups: [[Container]], by key: ([Container]) -> String?) -> [[Container]] {
         var all: [[Container]] = []
-        var places: [String: Int] = [:]
+        var indexByKey: [String: Int] = [:]
         for group in groups {
             if let key = key(group) {
-                if let place = places[key] {
-                    all[place] += group
+                if let index = indexByKey[key] {
+                    all[index] += group
                     continue
                 }
-                places[key] = all.count
+                indexByKey[key] = all.count
             }
             all.append(group)
         }
@@ -50,7 +50,7 @@ struct ContainerGroup {
 
 extension Container {
     /// Whether the container has Apus labels, which replace its Traefik labels.
-    var hasOwnLabels: Bool {
+    var hasApusLabels: Bool {
         labels.keys.contains { label in
             let name = label.lowercased()
             return name.hasPrefix("apus.") && name != "apus.enable"
@@ -58,32 +58,32 @@ extension Container {
     }
 
     /// The labels with this name, ignoring case, and their boolean values; nil for an invalid value.
-    private func answers(to name: String) -> [(label: String, isYes: Bool?)] {
+    private func booleanLabels(to name: String) -> [(label: String, isYes: Bool?)] {
         labels.filter { $0.key.lowercased() == name }.sorted { $0.key < $1.key }.map { label, value in
             // Label files keep the quotes around values.
             let word = value.lowercased().filter { !"\"' ".contains($0) }
             return switch word {
             case "", "1", "t": (label, true)
             case "0", "f": (label, false)
-            default: (label, ConfigurationTree.Value.plain(word).truth)
+            default: (label, ConfigurationTree.Value.plain(word).boolValue)
             }
         }
     }
 
-    func isOff(_ name: String) -> Bool { answers(to: name).contains { $0.isYes == false } }
+    func isDisabled(_ name: String) -> Bool { booleanLabels(to: name).contains { $0.isYes == false } }
 
     /// An `enable` label with an invalid value, which may be meant to disable the container.
-    var unclearSwitch: String? {
-        let names = hasOwnLabels ? ["apus.enable"] : ["apus.enable", "traefik.enable"]
-        return names.flatMap(answers).first { $0.isYes == nil }?.label
+    var invalidEnableLabel: String? {
+        let names = hasApusLabels ? ["apus.enable"] : ["apus.enable", "traefik.enable"]
+        return names.flatMap(booleanLabels).first { $0.isYes == nil }?.label
     }
 
     /// Whether the labels ask for the container to be served.
-    fileprivate var isLabelled: Bool {
-        guard !isOneOff, !isOff("apus.enable") else { return false }
-        if hasOwnLabels { return true }
+    fileprivate var isEnabled: Bool {
+        guard !isOneOff, !isDisabled("apus.enable") else { return false }
+        if hasApusLabels { return true }
         let names = labels.keys.map { $0.lowercased() }
-        return !isOff("traefik.enable")
+        return !isDisabled("traefik.enable")
             && names.contains {
                 $0 == "traefik.enable" || $0.hasPrefix("traefik.http.routers.") || $0.hasPrefix("traefik.tcp.")
             }
@@ -92,9 +92,9 @@ extension Container {
     /// The routing and access control labels as one string; nil without a route.
     ///
     /// Access control is included so that a less restricted replica cannot lift the restrictions of the others.
-    fileprivate var claims: String? {
+    fileprivate var routingFingerprint: String? {
         let (routes, guards) =
-            hasOwnLabels ? ("apus.route", "apus.listener") : ("traefik.http.routers.", "traefik.http.middlewares.")
+            hasApusLabels ? ("apus.route", "apus.listener") : ("traefik.http.routers.", "traefik.http.middlewares.")
         let names = labels.keys.filter { label in
             let name = label.lowercased()
             return name.hasPrefix(routes) || name.hasPrefix(guards)

@@ -20,15 +20,15 @@ package struct LabelReader: Sendable {
     }
 
     /// Returns the configuration fragments for all containers, and an error for each ignored label.
-    package func parts(of containers: [Container]) -> (parts: [ConfigurationFragment], faults: [FragmentError]) {
+    package func fragments(of containers: [Container]) -> (parts: [ConfigurationFragment], faults: [FragmentError]) {
         let middlewares = TraefikLabels.middlewares(of: containers)
-        var faults: [FragmentError] = []
-        let parts = ContainerGroup.groups(of: containers).compactMap { group in
+        var diagnostics: [FragmentError] = []
+        let fragments = ContainerGroup.groups(of: containers).compactMap { group in
             var draft = LabelFragmentBuilder(of: group, among: containers, middlewares, reader: self)
-            let part = draft.make()
-            faults += draft.faults.filter { !faults.contains($0) }
-            return part
+            let fragment = draft.build()
+            diagnostics += draft.diagnostics.filter { !diagnostics.contains($0) }
+            return fragment
         }
-        return (parts, faults)
+        return (fragments, diagnostics)
     }
 }

@@ -4,16 +4,16 @@
 /// access, its route responds 503.
 struct LabelFragmentBuilder {
     /// The maximum number of labels per container.
-    private static let labelMax = 1_000
+    private static let maxLabels = 1_000
     /// Dropping invalid labels can expose further errors, which the next pass finds.
-    private static let roundMax = 8
+    private static let maxValidationPasses = 8
 
     private let group: ContainerGroup
     private let containers: [Container]
     private let reader: LabelReader
     private var site: LabelConfiguration
-    private var found: [FragmentError] = []
-    private var isWhole = true
+    private var reportedErrors: [FragmentError] = []
+    private var isFullyServed = true
 
     /// Parses the labels.
     ///
@@ -30,69 +30,69 @@ struct LabelFragmentBuilder {
     ) {
         (self.group, self.containers, self.reader) = (group, containers, reader)
         let labels = group.newest.labels
-        if labels.count > Self.labelMax {
+        if labels.count > Self.maxLabels {
             site = LabelConfiguration()
-            site.leaveOut("", "has more than \(Self.labelMax) labels, so all are ignored; remove some")
+            site.reportIgnored("", "has more than \(Self.maxLabels) labels, so all are ignored; remove some")
         } else {
             let own = TraefikLabels(labels)
             // The container's own middlewares win, since names such as `auth` are common.
             let all = own.middlewares.merging(middlewares) { own, _ in own }
             let traefik = LabelConfiguration(traefik: own, middlewares: all, listeners: reader.listeners)
-            site = group.newest.hasOwnLabels ? LabelConfiguration(own: labels) : traefik
-            if group.newest.hasOwnLabels, !group.newest.isOff("traefik.enable") {
+            site = group.newest.hasApusLabels ? LabelConfiguration(apus: labels) : traefik
+            if group.newest.hasApusLabels, !group.newest.isDisabled("traefik.enable") {
                 site.requireRestrictions(of: traefik)
             }
         }
-        if let label = group.newest.unclearSwitch {
-            site.leaveOut(label, "must be true or false; until then its routes respond 503")
-            site.close()
+        if let label = group.newest.invalidEnableLabel {
+            site.reportIgnored(label, "must be true or false; until then its routes respond 503")
+            site.blockAllRoutes()
         }
     }
 
     /// An error for each ignored label.
-    var faults: [FragmentError] {
-        found.map { fault in
-            var fault = fault
-            fault.isWarning = isWhole
-            return fault
+    var diagnostics: [FragmentError] {
+        reportedErrors.map { diagnostic in
+            var diagnostic = diagnostic
+            diagnostic.isWarning = isFullyServed
+            return diagnostic
         }
     }
 
-    private mutating func leaveOut(_ label: String, of container: Container, _ message: String) {
-        let fault = FragmentError(origin: container.origin, path: label, message: message)
-        if !found.contains(fault) { found.append(fault) }
+    private mutating func reportIgnored(_ label: String, of container: Container, _ message: String) {
+        let diagnostic = FragmentError(origin: container.origin, path: label, message: message)
+        if !reportedErrors.contains(diagnostic) { reportedErrors.append(diagnostic) }
     }
 
     /// Returns the fragment, or nil if nothing can be served.
-    mutating func make() -> ConfigurationFragment? {
+    mutating func build() -> ConfigurationFragment? {
         namePools()
         let pools = readPools()
         site.routes = site.routes.map { checked($0, pools) }
         // A dropped route's requests would fall through to an unrestricted route of the same containers.
-        if site.routes.contains(where: { $0.isLost && $0.isGuarded }) { site.close() }
-        isWhole = isWhole && !site.routes.isEmpty && site.routes.allSatisfy { !$0.isLost && !$0.isClosed }
-        for fault in site.faults { leaveOut(fault.label, of: group.newest, fault.message) }
-        return part(of: site.routes.filter { !$0.isLost }, pools)
+        if site.routes.contains(where: { $0.hasInvalidMatch && $0.restrictsAccess }) { site.blockAllRoutes() }
+        isFullyServed = isFullyServed && !site.routes.isEmpty && site.routes.allSatisfy { !$0.hasInvalidMatch && !$0.isBlocked }
+        for diagnostic in site.diagnostics { reportIgnored(diagnostic.label, of: group.newest, diagnostic.message) }
+        return fragment(of: site.routes.filter { !$0.hasInvalidMatch }, pools)
     }
 
-    private mutating func part(of routes: [LabelRoute], _ pools: [String: LabelSettings]) -> ConfigurationFragment? {
+    private mutating func fragment(of routes: [LabelRoute], _ pools: [String: LabelSettings]) -> ConfigurationFragment? {
         var lists: [(listener: String, routes: [Setting])] = []
         var used: Set<String> = []
         for route in routes {
             let isReady = Self.poolPaths.allSatisfy { path in
                 route.keys.settings[path].flatMap(\.text).map { pools[$0] != nil } ?? true
             }
-            if route.isClosed || !isReady, route.keys.settings["match"] == nil { continue }
-            let keys = route.isClosed || !isReady ? route.refusal.keys : route.keys
+            if route.isBlocked || !isReady, route.keys.settings["match"] == nil { continue }
+            let keys = route.isBlocked || !isReady ? route.unavailableRoute.keys : route.keys
             used.formUnion(Self.poolPaths.compactMap { keys.settings[$0]?.text })
             for listener in route.listeners.isEmpty ? Array(reader.listeners.prefix(1)) : route.listeners {
                 guard reader.listeners.contains(listener) else {
-                    isWhole = false
+                    isFullyServed = false
                     let names = reader.listeners.joined(separator: ", ")
-                    leaveOut(
+                    reportIgnored(
                         "apus.listener",
                         of: group.newest,
-                        "must be a listener that accepts container routes (\(names)), got \(DiagnosticText.text(listener))"
+                        "must be a listener that accepts container routes (\(names)), got \(DiagnosticText.quoted(listener))"
                     )
                     continue
                 }
@@ -105,14 +105,14 @@ struct LabelFragmentBuilder {
         var whole = LabelSettings()
         for name in used.sorted() { whole.set(["pools", name], .mapping(pools[name]?.settings ?? Settings())) }
         for list in lists { whole.set(["listeners", list.listener, "routes"], .list(list.routes)) }
-        var part = ConfigurationFragment(origin: group.origin, created: group.containers[0].created, tree: whole.tree)
+        var fragment = ConfigurationFragment(origin: group.origin, created: group.containers[0].created, tree: whole.tree)
         for route in routes {
             guard let prefix = route.stringPrefix, let regex = route.keys.settings["match.path_regex"]?.text else {
                 continue
             }
-            part.writtenPaths[regex] = prefix
+            fragment.originalPaths[regex] = prefix
         }
-        return part
+        return fragment
     }
 
     // MARK: Pools
@@ -130,15 +130,15 @@ struct LabelFragmentBuilder {
             for path in Self.poolPaths {
                 guard let name = site.routes[index].keys.settings[path]?.text else { continue }
                 let isKnown = site.pools.contains { $0.name == name }
-                let pool = site.pool(name)
+                let pool = site.poolIndex(name)
                 if !isKnown { site.pools[pool].owner = name }
-                site.routes[index].keys.replace(path, .text(title(of: name)))
+                site.routes[index].keys.replace(path, .text(poolName(of: name)))
             }
         }
     }
 
-    private func title(of pool: String) -> String {
-        pool.isEmpty ? group.pool : "\(group.pool)-\(NameSyntax.nameLike(pool, length: 30))"
+    private func poolName(of pool: String) -> String {
+        pool.isEmpty ? group.pool : "\(group.pool)-\(NameSyntax.sanitizedName(pool, length: 30))"
     }
 
     /// The pools that have backends, by their names.
@@ -146,9 +146,9 @@ struct LabelFragmentBuilder {
         var pools: [String: LabelSettings] = [:]
         let wanted = Set(site.routes.flatMap { route in Self.poolPaths.compactMap { route.keys.settings[$0]?.text } })
         for pool in site.pools {
-            guard wanted.contains(title(of: pool.name)) else {
+            guard wanted.contains(poolName(of: pool.name)) else {
                 if let label = pool.keys.firstLabel {
-                    leaveOut(
+                    reportIgnored(
                         label,
                         of: group.newest,
                         "configures an unused pool; use the pool in a route, or remove this label"
@@ -157,31 +157,31 @@ struct LabelFragmentBuilder {
                 continue
             }
             guard let owners = pool.owner.map({ self.owners(named: $0) }) ?? group else {
-                let owner = DiagnosticText.text(pool.owner ?? "")
-                leaveOut(
+                let owner = DiagnosticText.quoted(pool.owner ?? "")
+                reportIgnored(
                     pool.portLabel,
                     of: group.newest,
                     "no container or Compose service is named \(owner); correct the name"
                 )
-                isWhole = false
+                isFullyServed = false
                 continue
             }
             var reports: [(container: Container, label: String, message: String)] = []
             // A container referenced by another one declares its own port.
-            let said = pool.owner.flatMap { _ in owners.newest.labels["apus.pool.port"].flatMap(Quantity.integer) }
-            var backends = owners.backends(port: pool.port ?? said, portLabel: portLabel(of: pool)) {
+            let declaredPort = pool.owner.flatMap { _ in owners.newest.labels["apus.pool.port"].flatMap(Quantity.integer) }
+            var backends = owners.backends(port: pool.port ?? declaredPort, portLabel: portLabel(of: pool)) {
                 reports.append(($0, $1, $2))
             }
-            for report in reports { leaveOut(report.label, of: report.container, report.message) }
+            for report in reports { reportIgnored(report.label, of: report.container, report.message) }
             // Several containers may share one address.
             var addresses: Set<String> = []
             backends = backends.filter { addresses.insert($0.settings["address"]?.text ?? "").inserted }
             backends = backends.compactMap { readBackend($0) }
             guard !backends.isEmpty else {
-                if owners.containers.contains(where: \.isReady) { isWhole = false }
+                if owners.containers.contains(where: \.isReady) { isFullyServed = false }
                 continue
             }
-            let name = title(of: pool.name)
+            let name = poolName(of: pool.name)
             guard let keys = read(pool.keys, backends, named: name) else { continue }
             pools[name] = keys
         }
@@ -191,7 +191,7 @@ struct LabelFragmentBuilder {
     private mutating func readBackend(_ backend: LabelSettings) -> LabelSettings? {
         var backend = backend
         let missing = check(&backend, at: "pools.backends") { _ = BackendListEntry.read($0) }
-        return isKnown(missing, among: BackendListEntry.keys) ? backend : nil
+        return isUsable(missing, among: BackendListEntry.keys) ? backend : nil
     }
 
     private mutating func read(_ keys: LabelSettings, _ backends: [LabelSettings], named name: String) -> LabelSettings? {
@@ -200,15 +200,15 @@ struct LabelFragmentBuilder {
         let missing = check(&keys, at: "pools") {
             _ = Pool.read(NamedConfigurationValue(name: name, keyLocation: $0.location, field: $0))
         }
-        return isKnown(missing, among: Pool.keys) ? keys : nil
+        return isUsable(missing, among: Pool.keys) ? keys : nil
     }
 
     /// Handles dropped keys, and returns false if the remaining settings are unusable.
-    private mutating func isKnown(_ missing: [[String]], among keys: [String]) -> Bool {
+    private mutating func isUsable(_ missing: [[String]], among keys: [String]) -> Bool {
         // A misplaced key might restrict access.
-        if missing.contains(where: { $0.first.map { !keys.contains($0) } ?? false }) { site.close() }
+        if missing.contains(where: { $0.first.map { !keys.contains($0) } ?? false }) { site.blockAllRoutes() }
         guard missing.contains([]) else { return true }
-        isWhole = false
+        isFullyServed = false
         return false
     }
 
@@ -217,7 +217,7 @@ struct LabelFragmentBuilder {
         if !pool.portLabel.isEmpty { return pool.portLabel }
         if pool.owner != nil { return "apus.pool.port" }
         let name = pool.name.isEmpty ? group.pool : pool.name
-        if !group.newest.hasOwnLabels { return "traefik.http.services.\(name).loadbalancer.server.port" }
+        if !group.newest.hasApusLabels { return "traefik.http.services.\(name).loadbalancer.server.port" }
         return pool.name.isEmpty ? "apus.pool.port" : "apus.pools.\(pool.name).port"
     }
 
@@ -240,15 +240,15 @@ struct LabelFragmentBuilder {
         if let copies = route.keys.settings["mirror.pool"]?.text, pools[copies] == nil {
             route.keys.replace(["mirror"], nil)
         }
-        let names = PoolNames(ofPart: site.pools.map { title(of: $0.name) }, first: FragmentContent.firstPool)
+        let names = PoolNames(forFragment: site.pools.map { poolName(of: $0.name) }, first: FragmentContent.firstPoolIndex)
         func read(_ field: ConfigurationValue) { _ = Route.read(field, pools: names, access: AccessSettings()) }
-        route.miss(check(&route.keys, at: "listeners.routes", by: read))
-        if route.isClosed {
-            var refusal = route.refusal.keys
-            if !check(&refusal, at: "listeners.routes", by: read).isEmpty { route.isLost = true }
+        route.handleDroppedKeys(check(&route.keys, at: "listeners.routes", by: read))
+        if route.isBlocked {
+            var rejection = route.unavailableRoute.keys
+            if !check(&rejection, at: "listeners.routes", by: read).isEmpty { route.hasInvalidMatch = true }
         }
         // Without a match, the 503 route would capture the requests of all other sites.
-        if route.isClosed, route.keys.settings["match"] == nil { route.isLost = true }
+        if route.isBlocked, route.keys.settings["match"] == nil { route.hasInvalidMatch = true }
         return route
     }
 
@@ -259,8 +259,8 @@ struct LabelFragmentBuilder {
         -> [[String]]
     {
         var missing: [[String]] = []
-        for _ in 0..<Self.roundMax {
-            let report = ValidationReport(ofPart: group.origin)
+        for _ in 0..<Self.maxValidationPasses {
+            let report = ValidationReport(forFragment: group.origin)
             let tree = keys.tree
             read(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report, schemaPath: schemaPath))
             report.check(regex: reader.checkRegex, file: reader.checkFile)
@@ -272,7 +272,7 @@ struct LabelFragmentBuilder {
                 // Do not report a key that is missing only because a label was dropped.
                 guard label != nil || missing.isEmpty else { continue }
                 let place = label == nil && !error.path.isEmpty ? "\(error.path): " : ""
-                leaveOut(label ?? "", of: group.newest, place + error.message)
+                reportIgnored(label ?? "", of: group.newest, place + error.message)
             }
             guard !labels.contains("") else { break }
             for label in labels.sorted() { missing += keys.removeAll(of: label) }

@@ -1,9 +1,9 @@
 extension [LabelRoute] {
     /// Appends the routes of a lower-priority router.
-    mutating func addBehind(_ more: Self) {
+    mutating func appendLowerPriority(_ more: Self) {
         let former = self
         self += more.flatMap(\.byListener).compactMap { route in
-            former.reduce(Optional(route)) { rest, first in rest.flatMap { first.rest(of: $0) } }
+            former.reduce(Optional(route)) { rest, first in rest.flatMap { first.remainder(of: $0) } }
         }
     }
 }
@@ -21,10 +21,10 @@ extension LabelRoute {
     /// Returns the part of a lower-priority route that this one does not shadow; nil if nothing remains.
     ///
     /// Listeners try longer paths first, so the other route could otherwise bypass this route's access control.
-    fileprivate func rest(of other: Self) -> Self? {
+    fileprivate func remainder(of other: Self) -> Self? {
         let own = keys.settings["match"]?.settings ?? Settings()
         let others = other.keys.settings["match"]?.settings ?? Settings()
-        guard isGuarded || keys.settings["respond"] != nil, !isLost, other.listeners.allSatisfy(listeners.contains),
+        guard restrictsAccess || keys.settings["respond"] != nil, !hasInvalidMatch, other.listeners.allSatisfy(listeners.contains),
             own.entries.allSatisfy({ ["host", stringPrefix == nil ? "path_prefix" : "path_regex"].contains($0.key) })
         else { return other }
         let path = (others["path_prefix"] ?? others["path"])?.text ?? other.stringPrefix ?? ""

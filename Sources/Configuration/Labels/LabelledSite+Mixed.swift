@@ -3,17 +3,17 @@ extension LabelConfiguration {
     mutating func requireRestrictions(of traefik: LabelConfiguration) {
         let problem = "replaces the container's Traefik labels"
         if let route = routes.first(where: { $0.keys.settings["match"] == nil }),
-            !traefik.routes.isEmpty, traefik.routes.allSatisfy({ $0.isLost || $0.keys.settings["match"] != nil })
+            !traefik.routes.isEmpty, traefik.routes.allSatisfy({ $0.hasInvalidMatch || $0.keys.settings["match"] != nil })
         {
-            routes = traefik.routes.filter { !$0.isLost }.map(\.refusal)
-            close()
-            leaveOut(
+            routes = traefik.routes.filter { !$0.hasInvalidMatch }.map(\.unavailableRoute)
+            blockAllRoutes()
+            reportIgnored(
                 route.keys.firstLabel ?? "",
                 "\(problem) but has no match, so its routes respond 503; write the whole route as Apus labels"
             )
         } else if let route = routes.first, traefik.restrictsClients, !restrictsClients {
-            close()
-            leaveOut(
+            blockAllRoutes()
+            reportIgnored(
                 route.keys.firstLabel ?? "",
                 "\(problem) but lacks their access control, so its routes respond 503; "
                     + "write it as Apus labels, or remove the Traefik middleware"

@@ -8,10 +8,10 @@ extension LabelConfiguration {
         "upgrades",
     ]
     /// Keys whose values are mappings of names, which may have dots.
-    private static let namingKeys: Set<String> = ["users", "set", "add"]
+    private static let namedMappingKeys: Set<String> = ["users", "set", "add"]
 
     /// Reads the labels that begin with `apus.`.
-    init(own labels: [String: String]) {
+    init(apus labels: [String: String]) {
         var hasUnknown = false
         for (label, value) in labels.sorted(by: { $0.key < $1.key }) where label.lowercased().hasPrefix("apus.") {
             let words = label.split(separator: ".", omittingEmptySubsequences: false).dropFirst().map(String.init)
@@ -25,7 +25,7 @@ extension LabelConfiguration {
             case _ where label.lowercased() == "apus.enable": break
             default:
                 hasUnknown = true
-                leaveOut(
+                reportIgnored(
                     label,
                     "is unknown, so its routes respond 503; Apus labels begin with apus.route., apus.routes.NAME., "
                         + "apus.pool., apus.pools.NAME. or apus.backend., or are apus.listener, apus.network and apus.enable"
@@ -36,19 +36,19 @@ extension LabelConfiguration {
             for index in routes.indices { routes[index].listeners = [listener] }
         }
         // The name may be a misspelling of another route, which would then be unprotected.
-        for route in routes where route.isGuarded && route.keys.settings["match"] == nil && routes.count > 1 {
+        for route in routes where route.restrictsAccess && route.keys.settings["match"] == nil && routes.count > 1 {
             hasUnknown = true
-            let beginning = route.name.isEmpty ? "apus.route" : "apus.routes.\(DiagnosticText.line(route.name))"
-            leaveOut(
+            let beginning = route.name.isEmpty ? "apus.route" : "apus.routes.\(DiagnosticText.sanitized(route.name))"
+            reportIgnored(
                 route.keys.firstLabel ?? "",
                 "is for a route without a match, so all routes respond 503; correct its name, or add "
                     + "\(beginning).match.path_prefix=/"
             )
         }
         // The unknown label may have been meant to restrict access.
-        if hasUnknown { close() }
+        if hasUnknown { blockAllRoutes() }
         if routes.isEmpty {
-            leaveOut("", "has no route; add a label such as apus.route.match.host=shop.example.com")
+            reportIgnored("", "has no route; add a label such as apus.route.match.host=shop.example.com")
         }
     }
 
@@ -60,7 +60,7 @@ extension LabelConfiguration {
     }
 
     private mutating func setPool(_ words: ArraySlice<String>, of name: String, to value: String, by label: String) {
-        let index = pool(name)
+        let index = poolIndex(name)
         guard Array(words) == ["port"] else {
             let path = Self.path(words)
             pools[index].keys.set(path, Self.setting(value, at: path), by: label)
@@ -73,12 +73,12 @@ extension LabelConfiguration {
         if let port = Quantity.integer(value), (1...65_535).contains(port) {
             (pools[pool].port, pools[pool].portLabel) = (port, label)
         } else {
-            leaveOut(label, "must be a port of the container, 1 to 65535, got \(DiagnosticText.text(value))")
+            reportIgnored(label, "must be a port of the container, 1 to 65535, got \(DiagnosticText.quoted(value))")
         }
     }
 
     private static func path(_ words: ArraySlice<String>) -> [String] {
-        guard let index = words.firstIndex(where: namingKeys.contains), index + 1 < words.endIndex else {
+        guard let index = words.firstIndex(where: namedMappingKeys.contains), index + 1 < words.endIndex else {
             return Array(words)
         }
         return words[...index] + [words[(index + 1)...].joined(separator: ".")]
@@ -86,13 +86,13 @@ extension LabelConfiguration {
 
     private static func setting(_ value: String, at path: [String]) -> Setting {
         guard let key = path.last, listKeys.contains(key), value.contains(",") else { return .text(value) }
-        return .list(value.labelElements.map { .text($0) })
+        return .list(value.commaSeparatedValues.map { .text($0) })
     }
 }
 
 extension String {
     /// The trimmed elements of a comma-separated list.
-    var labelElements: [String] {
+    var commaSeparatedValues: [String] {
         split(separator: ",").map { element in
             let text = element.drop(while: \.isWhitespace)
             return String(text.reversed().drop(while: \.isWhitespace).reversed())

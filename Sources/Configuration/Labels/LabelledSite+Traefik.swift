@@ -1,6 +1,6 @@
 extension LabelConfiguration {
     /// Traefik's conventional entry point names, which map to the default listener unless one has that name.
-    private static let usualEntrances: Set<String> = ["web", "websecure", "http", "https"]
+    private static let conventionalEntryPoints: Set<String> = ["web", "websecure", "http", "https"]
     /// The most routes that the routers of one container may expand to.
     private static let routeLimit = 1_000
 
@@ -11,13 +11,13 @@ extension LabelConfiguration {
     ///   - middlewares: The middlewares of all containers.
     ///   - listeners: The listeners that accept container routes.
     init(traefik labels: TraefikLabels, middlewares: TraefikLabels.Objects, listeners: [String]) {
-        for label in labels.others {
-            leaveOut(label, "is for a protocol other than HTTP; add a listener for it to the configuration file")
+        for label in labels.nonHTTPLabels {
+            reportIgnored(label, "is for a protocol other than HTTP; add a listener for it to the configuration file")
         }
         let services = labels.services.keys.sorted()
         for name in services { readService(services.count == 1 ? "" : name, labels.services[name] ?? []) }
         let routers = labels.routers.map { TraefikRouter(name: $0.key, options: $0.value, services: services) }
-        let plain = Set(routers.filter { $0.isPlain(among: routers) }.map(\.name))
+        let plain = Set(routers.filter { $0.isPlaintext(among: routers) }.map(\.name))
         var (redirects, unprotected): ([LabelRoute], [LabelRoute]) = ([], [])
         var routeCount = 0
         for router in routers.sorted(by: { ($1.priority, $0.name) < ($0.priority, $1.name) }) {
@@ -25,7 +25,7 @@ extension LabelConfiguration {
             routeCount += more.count
             guard routeCount <= Self.routeLimit else {
                 routes = []
-                leaveOut("", "expands to more than \(Self.routeLimit) routes and is not served; simplify its rules")
+                reportIgnored("", "expands to more than \(Self.routeLimit) routes and is not served; simplify its rules")
                 return
             }
             if plain.contains(router.name), plain.count < routers.count {
@@ -34,22 +34,22 @@ extension LabelConfiguration {
                 redirects += own
                 if own.isEmpty { unprotected += more }
             } else {
-                routes.addBehind(more)
+                routes.appendLowerPriority(more)
             }
         }
-        routes.addBehind(unprotected)
+        routes.appendLowerPriority(unprotected)
         routes = redirects + routes
         if labels.routers.isEmpty {
-            leaveOut("", "has no router; add the label traefik.http.routers.NAME.rule")
+            reportIgnored("", "has no router; add the label traefik.http.routers.NAME.rule")
         }
     }
 
     /// Maps a router's entry points to listeners; reports an error and returns nil if the default could widen access.
-    mutating func entrances(_ option: TraefikLabels.Option, among listeners: [String]) -> [String]? {
-        let names = option.value.labelElements
+    mutating func dispatchers(_ option: TraefikLabels.Option, among listeners: [String]) -> [String]? {
+        let names = option.value.commaSeparatedValues
         let known = names.filter(listeners.contains)
-        if !known.isEmpty || names.allSatisfy({ Self.usualEntrances.contains($0.lowercased()) }) { return known }
-        leaveOut(
+        if !known.isEmpty || names.allSatisfy({ Self.conventionalEntryPoints.contains($0.lowercased()) }) { return known }
+        reportIgnored(
             option.label,
             "names no listener that accepts container routes, so its router is ignored; use one of: "
                 + listeners.joined(separator: ", ")
@@ -72,9 +72,9 @@ extension LabelConfiguration {
     private static let poolDefaults: Set<String> = ["passhostheader", "sticky.cookie.httponly"]
 
     private mutating func readService(_ pool: String, _ options: [TraefikLabels.Option]) {
-        let index = self.pool(pool)
+        let index = self.poolIndex(pool)
         for option in options {
-            let key = option.kind == "loadbalancer" ? option.rest : ""
+            let key = option.kind == "loadbalancer" ? option.subkey : ""
             switch key {
             case "server.port": setPort(option.value, of: index, by: option.label)
             case "server.scheme" where option.value.lowercased() == "http": break
@@ -90,7 +90,7 @@ extension LabelConfiguration {
             case _ where Self.poolDefaults.contains(key) && option.isTrue: break
             default:
                 guard let path = Self.poolKeys[key] else {
-                    leaveOut(option.label, "is not supported; remove it, or use an Apus label")
+                    reportIgnored(option.label, "is not supported; remove it, or use an Apus label")
                     continue
                 }
                 let isDuration = ["healthcheck.interval", "healthcheck.timeout"].contains(key)

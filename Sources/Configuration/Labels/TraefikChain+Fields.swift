@@ -1,40 +1,40 @@
 extension TraefikChain {
     /// Options that set a response header to the label's value.
-    private static let fields = [
+    private static let valueHeaders = [
         "customframeoptionsvalue": "X-Frame-Options", "custombrowserxssvalue": "X-XSS-Protection",
         "contentsecuritypolicy": "Content-Security-Policy",
         "contentsecuritypolicyreportonly": "Content-Security-Policy-Report-Only", "referrerpolicy": "Referrer-Policy",
         "permissionspolicy": "Permissions-Policy",
     ]
     /// Boolean options that set a fixed response header.
-    private static let switches = [
+    private static let flagHeaders = [
         "framedeny": (name: "X-Frame-Options", value: "DENY"),
         "contenttypenosniff": (name: "X-Content-Type-Options", value: "nosniff"),
         "browserxssfilter": (name: "X-XSS-Protection", value: "1; mode=block"),
     ]
     /// Maps Traefik's CORS options to `cors` keys.
-    private static let origins = [
+    private static let corsKeys = [
         "accesscontrolalloworiginlist": "origins", "accesscontrolallowmethods": "methods",
         "accesscontrolallowheaders": "headers", "accesscontrolexposeheaders": "expose_headers",
     ]
     /// Options that match Apus's default behavior or are read together with another option.
-    private static let needless: Set<String> = [
+    private static let redundantOptions: Set<String> = [
         "addvaryheader", "forcestsheader", "isdevelopment", "stsincludesubdomains", "stspreload",
     ]
 
     /// Applies the middleware `headers`.
-    mutating func changeFields(_ options: [Option], _ site: inout LabelConfiguration) {
+    mutating func applyHeaders(_ options: [Option], _ site: inout LabelConfiguration) {
         for option in options {
-            let key = option.rest
-            if let name = Self.fields[key] {
+            let key = option.subkey
+            if let name = Self.valueHeaders[key] {
                 set(name, to: option.value, in: "response_headers", option, &site)
-            } else if let field = Self.switches[key] {
-                if option.isTrue { set(field.name, to: field.value, in: "response_headers", option, &site) }
-            } else if let list = Self.origins[key] {
+            } else if let header = Self.flagHeaders[key] {
+                if option.isTrue { set(header.name, to: header.value, in: "response_headers", option, &site) }
+            } else if let list = Self.corsKeys[key] {
                 setList(["cors", list], option)
-            } else if let name = key.suffix(behind: "customrequestheaders.") {
+            } else if let name = key.suffix(after: "customrequestheaders.") {
                 set(name, to: option.value, in: "request_headers", option, &site)
-            } else if let name = key.suffix(behind: "customresponseheaders.") {
+            } else if let name = key.suffix(after: "customresponseheaders.") {
                 set(name, to: option.value, in: "response_headers", option, &site)
             } else {
                 change(key, option, options, &site)
@@ -53,18 +53,18 @@ extension TraefikChain {
         case "accesscontrolallowcredentials":
             route.keys.set(["cors", "credentials"], .text(option.value), by: option.label)
         case "stsseconds":
-            func has(_ name: String) -> Bool { options.contains { $0.rest == name && $0.isTrue } }
+            func has(_ name: String) -> Bool { options.contains { $0.subkey == name && $0.isTrue } }
             let ending =
                 (has("stsincludesubdomains") ? "; includeSubDomains" : "") + (has("stspreload") ? "; preload" : "")
             let value = "max-age=\(option.value)\(ending)"
             set("Strict-Transport-Security", to: value, in: "response_headers", option, &site)
         case "sslredirect":
-            if option.isTrue { precede { $0.set(["redirect", "scheme"], "https", by: option.label) } }
+            if option.isTrue { prependRoute { $0.set(["redirect", "scheme"], "https", by: option.label) } }
         case "allowedhosts":
-            route.isClosed = true
-            site.leaveOut(option.label, "is not supported, so its route responds 503; name the hosts in the rule")
-        case _ where Self.needless.contains(key): break
-        default: site.leaveOut(option.label, "is not supported; remove it, or use an Apus label")
+            route.isBlocked = true
+            site.reportIgnored(option.label, "is not supported, so its route responds 503; name the hosts in the rule")
+        case _ where Self.redundantOptions.contains(key): break
+        default: site.reportIgnored(option.label, "is not supported; remove it, or use an Apus label")
         }
     }
 
@@ -88,7 +88,7 @@ extension TraefikChain {
 
 extension String {
     /// The rest of the string after a prefix; nil if the prefix is absent.
-    fileprivate func suffix(behind beginning: String) -> String? {
-        hasPrefix(beginning) ? String(dropFirst(beginning.count)) : nil
+    fileprivate func suffix(after prefix: String) -> String? {
+        hasPrefix(prefix) ? String(dropFirst(prefix.count)) : nil
     }
 }

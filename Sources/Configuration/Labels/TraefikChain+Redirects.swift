@@ -1,30 +1,30 @@
 extension TraefikChain {
     /// A redirect status that preserves the request method, as in Traefik.
     private static func status(_ options: [Option]) -> Setting {
-        options.contains { $0.rest == "permanent" && $0.isTrue } ? "308" : "307"
+        options.contains { $0.subkey == "permanent" && $0.isTrue } ? "308" : "307"
     }
 
     mutating func redirectToScheme(_ options: [Option]) {
-        precede { keys in
-            for option in options where ["scheme", "port"].contains(option.rest) {
-                keys.set(["redirect", option.rest], .text(option.value), by: option.label)
+        prependRoute { keys in
+            for option in options where ["scheme", "port"].contains(option.subkey) {
+                keys.set(["redirect", option.subkey], .text(option.value), by: option.label)
             }
             keys.set(["redirect", "status"], Self.status(options), by: options[0].label)
         }
     }
 
     /// Converts `redirectregex` to a redirect if it changes only the scheme, host and path prefix.
-    mutating func redirectByExpression(_ options: [Option], _ site: inout LabelConfiguration) {
-        guard let expression = options.first(where: { $0.rest == "regex" }),
-            let replacement = options.first(where: { $0.rest == "replacement" })
+    mutating func redirectByRegex(_ options: [Option], _ site: inout LabelConfiguration) {
+        guard let regex = options.first(where: { $0.subkey == "regex" }),
+            let replacement = options.first(where: { $0.subkey == "replacement" })
         else { return }
         let hosts = match.hosts.filter { !$0.hasPrefix("*") }
-        guard let change = RegexRedirect(expression.value, replacement.value),
+        guard let change = RegexRedirect(regex.value, replacement.value),
             let host = change.host ?? hosts.first(where: { $0.hasPrefix("www.") }),
-            !Template(change.target + change.path).hasValues
+            !Template(change.target + change.path).hasVariables
         else {
-            site.leaveOut(
-                expression.label,
+            site.reportIgnored(
+                regex.label,
                 "cannot be written as a redirect; use labels such as apus.route.redirect.host"
             )
             return
@@ -32,7 +32,7 @@ extension TraefikChain {
         guard hosts.isEmpty || hosts.contains(host) else { return }
         var match = match
         match.hosts = [host]
-        precede(for: match) { keys in
+        prependRoute(for: match) { keys in
             let target = change.target.isEmpty ? String(host.dropFirst("www.".count)) : change.target
             keys.set(["redirect", "scheme"], .text(change.scheme), by: replacement.label)
             // A scheme-only redirect skips requests that already use that scheme.
@@ -40,7 +40,7 @@ extension TraefikChain {
             if !change.path.isEmpty {
                 keys.set(["redirect", "path"], .text(change.path + "${path}"), by: replacement.label)
             }
-            keys.set(["redirect", "status"], Self.status(options), by: expression.label)
+            keys.set(["redirect", "status"], Self.status(options), by: regex.label)
         }
     }
 }
@@ -56,15 +56,15 @@ private struct RegexRedirect {
     var path: String
 
     /// Nil for any other form.
-    init?(_ expression: String, _ replacement: String) {
-        guard expression.utf8.count <= 512,
-            let old = expression.wholeMatch(
+    init?(_ regex: String, _ replacement: String) {
+        guard regex.utf8.count <= 512,
+            let old = regex.wholeMatch(
                 of: #/\^?(\()?(?:\?:)?https?\??\)?:\/\/([A-Za-z0-9.\\\-]+)(\/\??)?\((\/)?\.[*+]\)\$?/#
             ),
             let new = replacement.wholeMatch(of: #/(https?):\/\/([A-Za-z0-9.\-]*)((?:\/[^$\/]+)*)(\/)?\$\{?([0-9])\}?/#)
         else { return nil }
         // A group around the scheme is capture group 1.
-        let isGroup = old.output.1 != nil && !expression.contains("(?:http")
+        let isGroup = old.output.1 != nil && !regex.contains("(?:http")
         guard new.output.5 == (isGroup ? "2" : "1") else { return nil }
         let written = old.output.2.filter { $0 != "\\" }
         scheme = String(new.output.1)

@@ -5,7 +5,7 @@ struct TraefikChain {
     /// The most middlewares that one router may apply, including chains and their members.
     private static let middlewareLimit = 64
     /// Unsupported middlewares that do not restrict access.
-    private static let harmless: Set<String> = [
+    private static let ignorableMiddlewares: Set<String> = [
         "buffering", "circuitbreaker", "contenttype", "errors", "grpcweb", "passtlsclientcert", "replacepath",
         "replacepathregex", "retry", "stripprefixregex",
     ]
@@ -14,15 +14,15 @@ struct TraefikChain {
     /// A label of the middleware that authenticates clients; nil if there is none.
     private var authenticationLabel: String?
     /// Routes to try before the main one, such as redirects.
-    private var first: [LabelRoute] = []
+    private var precedingRoutes: [LabelRoute] = []
     var route: LabelRoute
     let match: Match
     /// The name of the rule label.
     private let rule: String
     /// Path prefixes removed before forwarding.
-    private var prefixes: [(path: String, label: String)] = []
+    private var strippedPrefixes: [(path: String, label: String)] = []
     /// The allowed networks and the label that lists them; nil allows all clients.
-    var clients: (networks: [String], label: String)?
+    var allowedClients: (networks: [String], label: String)?
 
     init(route: LabelRoute, match: Match, rule: String) {
         (self.route, self.match, self.rule) = (route, match, rule)
@@ -41,10 +41,10 @@ struct TraefikChain {
         _ all: TraefikLabels.Objects,
         _ site: inout LabelConfiguration
     ) {
-        for name in names.labelElements.map(Self.name) {
+        for name in names.commaSeparatedValues.map(Self.name) {
             guard middlewareCount < Self.middlewareLimit else {
-                route.isClosed = true
-                return site.leaveOut(
+                route.isBlocked = true
+                return site.reportIgnored(
                     label,
                     "expands to more than \(Self.middlewareLimit) middlewares, so its route responds 503; "
                         + "check whether a chain includes itself"
@@ -52,10 +52,10 @@ struct TraefikChain {
             }
             middlewareCount += 1
             guard let options = all[name] else {
-                route.isClosed = true
-                site.leaveOut(
+                route.isBlocked = true
+                site.reportIgnored(
                     label,
-                    "no container defines the middleware \(DiagnosticText.text(name)), so its route responds 503; "
+                    "no container defines the middleware \(DiagnosticText.quoted(name)), so its route responds 503; "
                         + "write it as a label, or remove it here"
                 )
                 continue
@@ -75,47 +75,47 @@ struct TraefikChain {
         if ["basicauth", "forwardauth"].contains(kind), let option = options.first {
             // Traefik requires a client to pass both, and a route has only one.
             guard authenticationLabel == nil || authenticationLabel == option.label else {
-                return refuse(option, &site, "use one authentication middleware per router")
+                return reject(option, &site, "use one authentication middleware per router")
             }
             authenticationLabel = option.label
         }
         switch kind {
-        case "basicauth": askForPassword(options, &site)
-        case "forwardauth": askService(options, &site)
-        case "ratelimit": limitRate(options, &site)
-        case "ipallowlist", "ipwhitelist": limitClients(options, &site)
-        case "headers": changeFields(options, &site)
+        case "basicauth": applyBasicAuth(options, &site)
+        case "forwardauth": applyForwardAuth(options, &site)
+        case "ratelimit": applyRateLimit(options, &site)
+        case "ipallowlist", "ipwhitelist": applyIPAllowList(options, &site)
+        case "headers": applyHeaders(options, &site)
         case "compress":
-            guard let option = options.first, !option.rest.isEmpty || option.isTrue else { return }
+            guard let option = options.first, !option.subkey.isEmpty || option.isTrue else { return }
             route.keys.set(["compression"], "true", by: option.label)
         case "redirectscheme": redirectToScheme(options)
-        case "redirectregex": redirectByExpression(options, &site)
+        case "redirectregex": redirectByRegex(options, &site)
         case "stripprefix":
-            for option in options where option.rest == "prefixes" {
-                prefixes += option.value.labelElements.map { (MatchBuilder.withoutFinalSlash($0), option.label) }
+            for option in options where option.subkey == "prefixes" {
+                strippedPrefixes += option.value.commaSeparatedValues.map { (MatchBuilder.withoutTrailingSlash($0), option.label) }
             }
         case "addprefix":
-            for option in options where option.rest == "prefix" {
+            for option in options where option.subkey == "prefix" {
                 guard let prefix = site.literal(option.value, of: option.label)?.text else { continue }
-                let path = MatchBuilder.withoutFinalSlash(prefix) + "${path}"
+                let path = MatchBuilder.withoutTrailingSlash(prefix) + "${path}"
                 route.keys.set(["rewrite", "path"], .text(path), by: option.label)
             }
         default:
-            let isHarmless = Self.harmless.contains(kind)
-            if !isHarmless { route.isClosed = true }
+            let isHarmless = Self.ignorableMiddlewares.contains(kind)
+            if !isHarmless { route.isBlocked = true }
             let result = isHarmless ? "" : " and may restrict access, so its route responds 503"
             for option in options {
-                site.leaveOut(option.label, "is not supported\(result); remove it, or use an Apus label")
+                site.reportIgnored(option.label, "is not supported\(result); remove it, or use an Apus label")
             }
         }
     }
 
     /// Adds a route for the same requests before this one.
-    mutating func precede(for match: Match? = nil, _ change: (inout LabelSettings) -> Void) {
-        var route = LabelRoute(name: self.route.name, listeners: self.route.listeners, isLost: self.route.isLost)
+    mutating func prependRoute(for match: Match? = nil, _ change: (inout LabelSettings) -> Void) {
+        var route = LabelRoute(name: self.route.name, listeners: self.route.listeners, hasInvalidMatch: self.route.hasInvalidMatch)
         set(match ?? self.match, of: &route)
         change(&route.keys)
-        first.append(route)
+        precedingRoutes.append(route)
     }
 
     private func set(_ match: Match, of route: inout LabelRoute) {
@@ -125,30 +125,30 @@ struct TraefikChain {
 
     func routes(_ site: inout LabelConfiguration) -> [LabelRoute] {
         var routes = routesByPath(&site)
-        guard let clients else { return routes }
+        guard let allowedClients else { return routes }
         for index in routes.indices where !routes[index].isRedirect {
-            let networks = clients.networks.map { Setting.text($0) }
-            routes[index].keys.set(["match", "client"], .list(networks), by: clients.label)
+            let networks = allowedClients.networks.map { Setting.text($0) }
+            routes[index].keys.set(["match", "client"], .list(networks), by: allowedClients.label)
         }
-        var refusal = LabelRoute(name: route.name, listeners: route.listeners, isLost: route.isLost)
-        set(match, of: &refusal)
-        refusal.keys.set(["respond", "status"], "403", by: clients.label)
-        return routes + [refusal]
+        var rejection = LabelRoute(name: route.name, listeners: route.listeners, hasInvalidMatch: route.hasInvalidMatch)
+        set(match, of: &rejection)
+        rejection.keys.set(["respond", "status"], "403", by: allowedClients.label)
+        return routes + [rejection]
     }
 
     // MARK: Paths
 
     private func routesByPath(_ site: inout LabelConfiguration) -> [LabelRoute] {
-        var routes = first
-        for (prefix, label) in prefixes where prefix != "/" {
-            guard let path = Match.Path.both(match.path, .prefix(prefix)) else { continue }
+        var routes = precedingRoutes
+        for (prefix, label) in strippedPrefixes where prefix != "/" {
+            guard let path = Match.Path.intersection(match.path, .prefix(prefix)) else { continue }
             var stripped = route
             let written: (key: String, path: String)
             switch path {
             case .prefix(let whole): written = ("path_prefix", whole)
             case .exact(let whole): written = ("path", whole)
-            case .any, .expression:
-                site.leaveOut(
+            case .any, .regex:
+                site.reportIgnored(
                     label,
                     "cannot be applied to a rule with a path regex; use PathPrefix instead"
                 )

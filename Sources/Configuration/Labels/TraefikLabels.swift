@@ -9,10 +9,10 @@ struct TraefikLabels {
 
         /// The first component of the key.
         var kind: Substring { key.prefix { $0 != "." } }
-        var rest: String { String(key.dropFirst(kind.count + 1)) }
+        var subkey: String { String(key.dropFirst(kind.count + 1)) }
         var isTrue: Bool { value.lowercased() == "true" }
         /// The value as a duration; a bare number means seconds.
-        var duration: String { Quantity.natural(value) == nil ? value : "\(value)s" }
+        var duration: String { Quantity.unsignedInteger(value) == nil ? value : "\(value)s" }
     }
 
     /// Options by lowercase object name.
@@ -22,7 +22,7 @@ struct TraefikLabels {
     private(set) var services: Objects = [:]
     private(set) var middlewares: Objects = [:]
     /// TCP and UDP labels.
-    private(set) var others: [String] = []
+    private(set) var nonHTTPLabels: [String] = []
 
     init(_ labels: [String: String]) {
         for (label, value) in labels.sorted(by: { $0.key < $1.key }) {
@@ -33,7 +33,7 @@ struct TraefikLabels {
             case ("http", "routers"): routers[words[3], default: []].append(option)
             case ("http", "services"): services[words[3], default: []].append(option)
             case ("http", "middlewares"): middlewares[words[3], default: []].append(option)
-            case ("tcp", _), ("udp", _): others.append(label)
+            case ("tcp", _), ("udp", _): nonHTTPLabels.append(label)
             default: break
             }
         }

@@ -21,12 +21,12 @@ struct TraefikRouter {
     /// Whether the router serves only plaintext HTTP.
     ///
     /// If any of the container's routers (`others`) sets TLS, those that do not are plaintext.
-    func isPlain(among others: [Self]) -> Bool {
+    func isPlaintext(among others: [Self]) -> Bool {
         guard !isSecure else { return false }
-        guard let entrances = option("entrypoints")?.value.labelElements else {
+        guard let dispatchers = option("entrypoints")?.value.commaSeparatedValues else {
             return others.contains(where: \.isSecure)
         }
-        return entrances.allSatisfy { ["web", "http"].contains($0.lowercased()) }
+        return dispatchers.allSatisfy { ["web", "http"].contains($0.lowercased()) }
     }
 
     /// Returns the routes in order and reports errors to `site`.
@@ -38,28 +38,28 @@ struct TraefikRouter {
         let rule = option("rule")
         var route = LabelRoute(name: name, listeners: Array(listeners.prefix(1)))
         if let option = option("entrypoints") {
-            guard let entrances = site.entrances(option, among: listeners) else { return [] }
-            if !entrances.isEmpty { route.listeners = entrances }
+            guard let dispatchers = site.dispatchers(option, among: listeners) else { return [] }
+            if !dispatchers.isEmpty { route.listeners = dispatchers }
         }
         for option in options { check(option, &route, &site) }
         if let rule { choosePool(for: &route, rule, &site) }
         var expression = ConditionExpression.constant(false)
         let matches: [Match]
-        do throws(TraefikRule.Problem) {
+        do throws(TraefikRule.ParseError) {
             expression = try Self.expression(of: rule, named: name)
             matches = try Self.matches(of: expression)
         } catch {
-            site.leaveOut(rule?.label ?? "", error.text)
-            route.isLost = true
+            site.reportIgnored(rule?.label ?? "", error.text)
+            route.hasInvalidMatch = true
             matches = [Match()]
         }
         var restrictsAccess = false
         func expand(_ match: Match, _ site: inout LabelConfiguration) -> [LabelRoute] {
             var chain = TraefikChain(route: route, match: match, rule: rule?.label ?? "")
             if let option = option("middlewares") { chain.apply(option.value, by: option.label, middlewares, &site) }
-            if chain.route.isGuarded || chain.clients != nil { restrictsAccess = true }
+            if chain.route.restrictsAccess || chain.allowedClients != nil { restrictsAccess = true }
             let routes = chain.routes(&site)
-            return isIdle ? routes.filter(\.isRedirect) : routes
+            return usesNoopService ? routes.filter(\.isRedirect) : routes
         }
         var routes = matches.flatMap { expand($0, &site) }
         guard restrictsAccess else { return routes }
@@ -82,29 +82,29 @@ struct TraefikRouter {
         var found: [(Match, prefix: String?)] = []
         for var match in matches {
             guard case .prefix(let path) = match.path,
-                let pattern = prefixes.first(where: { MatchBuilder.encoded($0.text) == path })
+                let pattern = prefixes.first(where: { MatchBuilder.percentEncoded($0.text) == path })
             else { continue }
-            match.path = .expression(pattern.expression)
+            match.path = .regex(pattern.regex)
             found.append((match, path))
         }
         // A prefix that is combined with another path condition has become part of a regex.
-        guard matches.contains(where: { if case .expression = $0.path { true } else { false } }) else { return found }
+        guard matches.contains(where: { if case .regex = $0.path { true } else { false } }) else { return found }
         let known = matches + found.map(\.0)
-        let exact = MatchBuilder(refuses: true, writesOpposites: true).matches(rule) ?? []
+        let exact = MatchBuilder(rejects: true, negatesWithRegex: true).matches(rule) ?? []
         return found + exact.filter { !known.contains($0) }.map { ($0, nil) }
     }
 
     private static func expression(of rule: Option?, named name: String) throws(TraefikRule.ParseError) -> ConditionExpression {
         guard let rule else {
             throw TraefikRule.ParseError(
-                text: "the router \(DiagnosticText.text(name)) has no rule; add traefik.http.routers.\(DiagnosticText.line(name)).rule"
+                text: "the router \(DiagnosticText.quoted(name)) has no rule; add traefik.http.routers.\(DiagnosticText.sanitized(name)).rule"
             )
         }
         return try TraefikRule.expression(of: rule.value).resolved(ConditionExpression.ListenerInfo())
     }
 
     private static func matches(of expression: ConditionExpression) throws(TraefikRule.ParseError) -> [Match] {
-        guard let matches = MatchBuilder(writesOpposites: true).matches(expression), !matches.isEmpty else {
+        guard let matches = MatchBuilder(negatesWithRegex: true).matches(expression), !matches.isEmpty else {
             throw TraefikRule.ParseError(
                 text: "cannot be converted to a route match; simplify it, or split it into several routers"
             )
@@ -116,10 +116,10 @@ struct TraefikRouter {
         switch option.kind {
         case "rule", "entrypoints", "middlewares", "service", "priority", "rulesyntax", "observability": break
         // TLS and certificates are configured on the listener.
-        case "tls" where option.rest != "options" || option.value.lowercased() == "default": break
+        case "tls" where option.subkey != "options" || option.value.lowercased() == "default": break
         default:
-            route.isClosed = true
-            site.leaveOut(
+            route.isBlocked = true
+            site.reportIgnored(
                 option.label,
                 "is not supported and may restrict access, so its route responds 503; remove it"
             )
@@ -127,15 +127,15 @@ struct TraefikRouter {
     }
 
     /// Whether the service is `noop@internal`, so that only the router's redirects apply.
-    private var isIdle: Bool { option("service")?.value.lowercased() == "noop@internal" }
+    private var usesNoopService: Bool { option("service")?.value.lowercased() == "noop@internal" }
 
     /// Points the route at the router's service, or blocks it if the service is ambiguous or not in this container.
     private func choosePool(for route: inout LabelRoute, _ rule: Option, _ site: inout LabelConfiguration) {
-        guard !isIdle else { return }
+        guard !usesNoopService else { return }
         guard let written = option("service") else {
             guard services.count > 1 else { return }
-            route.isClosed = true
-            site.leaveOut(
+            route.isBlocked = true
+            site.reportIgnored(
                 rule.label,
                 "could use several services, so its route responds 503; set traefik.http.routers.\(name).service"
             )
@@ -143,8 +143,8 @@ struct TraefikRouter {
         }
         let service = TraefikChain.name(written.value)
         guard services.contains(service) else {
-            route.isClosed = true
-            site.leaveOut(
+            route.isBlocked = true
+            site.reportIgnored(
                 written.label,
                 "names no service of this container, so its route responds 503; correct the name, or remove this"
             )

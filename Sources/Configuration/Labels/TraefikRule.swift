@@ -4,19 +4,19 @@ struct TraefikRule {
         var text: String
     }
 
-    private static let depthMax = 32
-    private static let lengthMax = 4_096
+    private static let maxDepth = 32
+    private static let maxLength = 4_096
 
     private var rest: Substring
     private var depth = 0
 
     static func expression(of text: String) throws(ParseError) -> ConditionExpression {
-        guard text.utf8.count <= lengthMax else { throw ParseError(text: "must be at most \(lengthMax) bytes long") }
+        guard text.utf8.count <= maxLength else { throw ParseError(text: "must be at most \(maxLength) bytes long") }
         // Label files keep the quotes around values, and no rule begins with a quote.
         let isQuoted = text.count > 1 && text.first == text.last && ["\"", "'"].contains(text.first)
         var rule = Self(rest: isQuoted ? text.dropFirst().dropLast() : text[...])
         let expression = try rule.alternatives()
-        guard rule.next == nil else { throw ParseError(text: "has a syntax error at \(DiagnosticText.text(String(rule.rest)))") }
+        guard rule.next == nil else { throw ParseError(text: "has a syntax error at \(DiagnosticText.quoted(String(rule.rest)))") }
         return expression
     }
 
@@ -32,16 +32,16 @@ struct TraefikRule {
         }
     }
 
-    private mutating func skip(_ sign: String) -> Bool {
-        guard next != nil, rest.hasPrefix(sign) else { return false }
-        rest = rest.dropFirst(sign.count)
+    private mutating func skip(_ token: String) -> Bool {
+        guard next != nil, rest.hasPrefix(token) else { return false }
+        rest = rest.dropFirst(token.count)
         return true
     }
 
-    private mutating func expect(_ sign: String) throws(ParseError) {
-        guard !skip(sign) else { return }
-        let place = rest.isEmpty ? "at its end" : "before \(DiagnosticText.text(String(rest)))"
-        throw ParseError(text: "lacks \(sign) \(place)")
+    private mutating func expect(_ token: String) throws(ParseError) {
+        guard !skip(token) else { return }
+        let place = rest.isEmpty ? "at its end" : "before \(DiagnosticText.quoted(String(rest)))"
+        throw ParseError(text: "lacks \(token) \(place)")
     }
 
     /// Parses a string in backticks, or in double quotes with backslash escapes.
@@ -75,7 +75,7 @@ struct TraefikRule {
     private mutating func operand() throws(ParseError) -> ConditionExpression {
         depth += 1
         defer { depth -= 1 }
-        guard depth <= Self.depthMax else { throw ParseError(text: "is nested too deeply") }
+        guard depth <= Self.maxDepth else { throw ParseError(text: "is nested too deeply") }
         if skip("!") { return .not(try operand()) }
         if skip("(") {
             let inner = try alternatives()
@@ -103,7 +103,7 @@ struct TraefikRule {
         switch name.lowercased() {
         case "host", "hostheader":
             if let url = values.first(where: { $0.contains("/") }) {
-                throw ParseError(text: "needs a host without scheme and path, got \(DiagnosticText.text(url))")
+                throw ParseError(text: "needs a host without scheme and path, got \(DiagnosticText.quoted(url))")
             }
             return .condition(.host, values.map { .exact($0) })
         case "hostregexp":
@@ -116,21 +116,21 @@ struct TraefikRule {
                     return pattern
                 }
             )
-        case "path": return .condition(.path, values.map { placed($0, or: .exact) })
-        case "pathprefix": return .condition(.path, values.map { placed($0, or: .prefix) })
-        case "pathregexp": return .condition(.path, values.map { Pattern(kind: .expression, text: $0) })
+        case "path": return .condition(.path, values.map { pathPattern($0, or: .exact) })
+        case "pathprefix": return .condition(.path, values.map { pathPattern($0, or: .prefix) })
+        case "pathregexp": return .condition(.path, values.map { Pattern(kind: .regexSearch, text: $0) })
         case "method": return .condition(.method, values.map { .exact($0.uppercased()) })
         case "clientip": return .condition(.client, values.map { .exact($0) })
         case "header", "headers": return try named(Condition.Subject.header, .exact)
-        case "headerregexp", "headersregexp": return try named(Condition.Subject.header, .expression)
+        case "headerregexp", "headersregexp": return try named(Condition.Subject.header, .regexSearch)
         case "query": return try named(Condition.Subject.query, .exact)
-        case "queryregexp": return try named(Condition.Subject.query, .expression)
-        default: throw ParseError(text: "has the unknown matcher \(DiagnosticText.text(name))")
+        case "queryregexp": return try named(Condition.Subject.query, .regexSearch)
+        default: throw ParseError(text: "has the unknown matcher \(DiagnosticText.quoted(name))")
         }
     }
 
     /// Parses a path, which in older Traefik versions may have placeholders such as `{id:[0-9]+}`.
-    private static func placed(_ path: String, or kind: Pattern.Kind) -> Pattern {
+    private static func pathPattern(_ path: String, or kind: Pattern.Kind) -> Pattern {
         guard path.contains(placeholders) else { return Pattern(kind: kind, text: path) }
         let pattern = expression(path, placeholder: "[^/]+")
         return kind == .prefix ? Pattern(kind: .whole, text: "\(pattern.text).*") : pattern
@@ -146,7 +146,7 @@ struct TraefikRule {
             whole += "(?:\(match.output.1.map(String.init) ?? placeholder))"
             end = match.range.upperBound
         }
-        guard end > text.startIndex else { return Pattern(kind: .expression, text: text) }
+        guard end > text.startIndex else { return Pattern(kind: .regexSearch, text: text) }
         return Pattern(kind: .whole, text: whole + Pattern.escaped(String(text[end...])))
     }
 }

@@ -7,30 +7,30 @@ package struct ConfigurationFragment: Sendable, Equatable {
     private var sections: Sections
     package var source = FragmentSource.docker
     /// The suffix of the pool names; nil uses the last word of the origin.
-    package var ownScope: String?
+    package var explicitScope: String?
     /// The backend list that the source supplies for each pool without `backends`, by pool name.
-    package var lists: [String: String] = [:]
+    package var backendLists: [String: String] = [:]
     package var certificates: [SuppliedCertificate] = []
     /// The CAs and client certificate for each pool with `tls`, by pool name.
     package var backendTrust: [String: SuppliedBackendTLS] = [:]
     /// The hosts that a `tls: auto` listener orders certificates for; nil for all hosts of the routes.
-    package var orderedHosts: [String]?
+    package var acmeHosts: [String]?
     /// Maps each regex generated from a path to that path, which determines the route's ownership and rank.
-    package var writtenPaths: [String: String] = [:]
+    package var originalPaths: [String: String] = [:]
     /// Whether all routes count a client's requests against one limit.
     package var sharesLimits = false
     /// Whether the node's operator wrote the fragment, which may then set the listeners' trusted proxies.
-    package var isOperators = false
+    package var isOperatorOwned = false
 
     /// The listeners that the fragment opens.
-    package var openedListeners: [DynamicListener] = []
+    package var dynamicListeners: [DynamicListener] = []
     /// The ``OpenedListener/template`` of each dynamic listener that gets the routes, by listener name.
     ///
     /// If not empty, static listeners get none of the routes.
-    package var listenerModels: [String: String] = [:]
+    package var listenerTemplates: [String: String] = [:]
 
     /// The body of the 503 response from routes whose rules cannot be applied.
-    package static let closedText = "The configuration of this site has an error.\n"
+    package static let blockedRouteBody = "The configuration of this site has an error.\n"
 
     /// As in the file: `pools` by name, and `listeners` by name with `routes`.
     private enum Sections: Equatable {
@@ -59,7 +59,7 @@ package struct ConfigurationFragment: Sendable, Equatable {
 
     /// The suffix of the pool names.
     var scope: String {
-        ownScope ?? NameSyntax.nameLike(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+        explicitScope ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
     }
 }
 
@@ -77,9 +77,9 @@ package struct FragmentAge: Comparable, Sendable {
 package typealias FragmentTable = ShardedTable<ConfigurationFragment>
 
 extension FragmentTable {
-    package init(_ parts: [ConfigurationFragment]) {
+    package init(_ fragments: [ConfigurationFragment]) {
         self.init()
-        for part in parts { self[part.origin] = part }
+        for fragment in fragments { self[fragment.origin] = fragment }
     }
 }
 
@@ -90,14 +90,14 @@ package enum FragmentSource: String, Sendable, CaseIterable {
 
 /// The current contribution of one dynamic source.
 package struct SourceState: Sendable, Equatable {
-    package var parts: FragmentTable
+    package var fragments: FragmentTable
     /// Errors and warnings about input that the source ignored.
-    package var faults: [FragmentError]
+    package var diagnostics: [FragmentError]
     /// Why the source cannot report changes; nil while it can.
-    package var trouble: String?
+    package var watchError: String?
 
-    package init(parts: [ConfigurationFragment] = [], faults: [FragmentError] = [], trouble: String? = nil) {
-        (self.parts, self.faults, self.trouble) = (FragmentTable(parts), faults, trouble)
+    package init(fragments: [ConfigurationFragment] = [], diagnostics: [FragmentError] = [], watchError: String? = nil) {
+        (self.fragments, self.diagnostics, self.watchError) = (FragmentTable(fragments), diagnostics, watchError)
     }
 }
 
@@ -124,7 +124,7 @@ package struct SuppliedBackendTLS: Sendable, Hashable {
     /// A human-readable name, such as `secret shop/backends`.
     package var name: String
     /// PEM: the CAs that verify backend certificates; nil disables verification.
-    package var authorities: [UInt8]?
+    package var caCertificates: [UInt8]?
     /// The maximum number of intermediate CAs; nil for no limit.
     package var depth: Int?
     /// The client certificate presented to backends, if any.

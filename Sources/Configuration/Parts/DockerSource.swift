@@ -34,7 +34,7 @@ extension DockerSource {
             return nil
         }
         guard url.target.isEmpty || url.target == "/" else {
-            field.fail("must have no path; remove \(DiagnosticText.text(String(url.target)))")
+            field.fail("must have no path; remove \(DiagnosticText.quoted(String(url.target)))")
             return nil
         }
         return url.address

@@ -20,8 +20,8 @@ package struct GatewaySettings: Sendable, Equatable {
             return nil
         }
         let service = section.required("service", "the Service that leads to the nodes, such as apus/apus")
-        var settings = Self(service: service.flatMap(KubernetesSource.readObject) ?? "")
-        for entry in section.field("annotations")?.named("annotations", limit: annotationLimit) ?? [] {
+        var settings = Self(service: service.flatMap(KubernetesSource.readNamespacedName) ?? "")
+        for entry in section.field("annotations")?.namedEntries("annotations", limit: annotationLimit) ?? [] {
             settings.annotations[entry.name] = entry.field.text()
         }
         settings.controller = section.read("controller", default: settings.controller) { $0.text() }

@@ -3,16 +3,16 @@ import Base
 /// The `kubernetes` section: an API server whose Ingresses add pools, routes and certificates.
 package struct KubernetesSource: Sendable, Equatable {
     /// Where Kubernetes mounts the token, CA certificate and namespace of a pod's service account.
-    package static let accountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
+    package static let serviceAccountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount"
 
     /// The listeners that get the routes of all Ingresses.
     package var listeners: [String]
     /// The server's URL without a path; nil, the default, for the one that a pod's environment names.
     package var server: String?
     /// Read for each request, since tokens are renewed.
-    package var tokenFile = accountFolder + "/token"
+    package var tokenFile = serviceAccountDirectory + "/token"
     /// The PEM file of CAs that verify the API server's certificate.
-    package var authorities = accountFolder + "/ca.crt"
+    package var caFile = serviceAccountDirectory + "/ca.crt"
     /// The class name matched against the legacy annotation, or used if no IngressClass has that name.
     package var className = "nginx"
     /// `spec.controller` of the IngressClasses that are served.
@@ -63,7 +63,7 @@ extension KubernetesSource {
         var source = Self(listeners: FragmentSource.kubernetes.readListeners(section, among: listeners))
         source.server = section.readOptional("server", readServer)
         source.tokenFile = section.read("token_file", default: source.tokenFile) { $0.absolutePath(of: "a file") }
-        source.authorities = section.read("ca", default: source.authorities) { $0.authorities() }
+        source.caFile = section.read("ca", default: source.caFile) { $0.caFile() }
         source.className = section.read("class", default: source.className) { $0.name() }
         source.controller = section.read("controller", default: source.controller) { $0.text() }
         source.servesClassless = section.read("without_class", default: false) { $0.boolean() }
@@ -73,9 +73,9 @@ extension KubernetesSource {
         source.hasExclusiveHosts = section.read("exclusive_hosts", default: false) { $0.boolean() }
         source.externalHosts =
             section.field("external_hosts")?.list(of: "hosts", limit: listLimit).compactMap(Route.Host.read) ?? []
-        source.configMap = section.readOptional("config_map", readObject)
-        source.defaultCertificate = section.readOptional("default_certificate", readObject)
-        source.publishedService = section.readOptional("publish_service", readObject)
+        source.configMap = section.readOptional("config_map", readNamespacedName)
+        source.defaultCertificate = section.readOptional("default_certificate", readNamespacedName)
+        source.publishedService = section.readOptional("publish_service", readNamespacedName)
         if let addresses = section.field("publish_address") {
             section.field("publish_service")?.fail("publish_service and publish_address exclude each other; keep one")
             source.publishedAddresses = addresses.list(of: "addresses", limit: listLimit).compactMap(readAddress)
@@ -96,7 +96,7 @@ extension KubernetesSource {
         return url.origin
     }
 
-    static func readObject(_ field: ConfigurationValue) -> String? {
+    static func readNamespacedName(_ field: ConfigurationValue) -> String? {
         let expected = "a namespace and a name, such as apus/apus"
         guard let text = field.text(expecting: expected) else { return nil }
         let names = text.split(separator: "/", omittingEmptySubsequences: false)

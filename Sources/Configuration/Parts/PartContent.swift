@@ -7,13 +7,13 @@ struct FragmentContent: Sendable {
     /// The valid certificates.
     var certificates: [SuppliedCertificate] = []
     /// The proxies in front of each listener, by listener name.
-    var fronts: [String: (acceptProxy: [AddressRange], trustedProxies: [AddressRange])] = [:]
-    var faults: [FragmentError] = []
+    var downstreamProxies: [String: (acceptProxy: [AddressRange], trustedProxies: [AddressRange])] = [:]
+    var diagnostics: [FragmentError] = []
 
     /// Higher than any static pool index, since inherited listener settings may refer to static pools.
-    static let firstPool = 1 << 32
+    static let firstPoolIndex = 1 << 32
     /// The maximum number of diagnostics reported per fragment.
-    private static let faultLimit = 20
+    private static let maxDiagnostics = 20
 
     /// The access settings that dynamic routes inherit, by listener name.
     typealias OpenListeners = [String: AccessSettings]
@@ -29,55 +29,55 @@ struct FragmentContent: Sendable {
     ///   - checkRegex: Returns the error in a PCRE2 regex.
     ///   - checkFile: Returns the problems with a password hash.
     init(
-        _ part: ConfigurationFragment,
+        _ fragment: ConfigurationFragment,
         for listeners: OpenListeners,
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem]
     ) {
-        let allowedKeys = part.isOperators ? AllowedKeys.controllerConfigMap : AllowedKeys.tenant
-        let report = ValidationReport(ofPart: part.origin, allowedKeys: allowedKeys)
-        let tree = part.tree
+        let allowedKeys = fragment.isOperatorOwned ? AllowedKeys.controllerConfigMap : AllowedKeys.tenant
+        let report = ValidationReport(forFragment: fragment.origin, allowedKeys: allowedKeys)
+        let tree = fragment.tree
         let root = ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report)
         var read: [(listener: String, route: Route, path: String)] = []
         if tree.value != .mapping([]), let section = Section(root, keys: ["pools", "listeners"]) {
-            let named = section.field("pools")?.named("pools", limit: Configuration.poolLimit) ?? []
+            let named = section.field("pools")?.namedEntries("pools", limit: Configuration.poolLimit) ?? []
             pools = named.map { entry in
-                var pool = Pool.read(entry, of: part.scope, supplied: part.lists[entry.name])
-                guard let trust = part.backendTrust[entry.name] else { return pool }
-                report.expect(file: .suppliedTrust(trust), at: entry.field)
+                var pool = Pool.read(entry, of: fragment.scope, supplied: fragment.backendLists[entry.name])
+                guard let trust = fragment.backendTrust[entry.name] else { return pool }
+                report.deferCheck(file: .suppliedTrust(trust), at: entry.field)
                 pool.tls?.supplied = trust
-                pool.tls?.depth = trust.depth
+                pool.tls?.verifyDepth = trust.depth
                 return pool
             }
-            let names = PoolNames(ofPart: named.map(\.name), first: Self.firstPool)
-            for entry in section.field("listeners")?.named("listeners", limit: listeners.count + 1) ?? [] {
-                read += readListener(entry, pools: names, listeners: listeners, of: part)
+            let names = PoolNames(forFragment: named.map(\.name), first: Self.firstPoolIndex)
+            for entry in section.field("listeners")?.namedEntries("listeners", limit: listeners.count + 1) ?? [] {
+                read += readListener(entry, pools: names, listeners: listeners, of: fragment)
             }
         }
         report.check(regex: checkRegex, file: checkFile)
         let errors = report.finish()?.errors ?? []
-        faults = (errors + report.warnings).prefix(Self.faultLimit).map { error in
-            FragmentError(origin: part.origin, path: error.path, message: error.message, isWarning: error.isWarning)
+        diagnostics = (errors + report.warnings).prefix(Self.maxDiagnostics).map { error in
+            FragmentError(origin: fragment.origin, path: error.path, message: error.message, isWarning: error.isWarning)
         }
-        for certificate in part.certificates {
+        for certificate in fragment.certificates {
             let problems = checkFile(.suppliedCertificate(certificate))
             if problems.allSatisfy(\.isWarning) { certificates.append(certificate) }
-            faults += problems.map {
-                FragmentError(origin: part.origin, path: certificate.name, message: $0.message, isWarning: true)
+            diagnostics += problems.map {
+                FragmentError(origin: fragment.origin, path: certificate.name, message: $0.message, isWarning: true)
             }
         }
         guard !errors.isEmpty else {
             routes = read.map { ($0.listener, $0.route) }
             return
         }
-        (pools, fronts) = ([], [:])
+        (pools, downstreamProxies) = ([], [:])
         for (listener, route, path) in read {
             // Skip a route with an invalid match, and one without a match, which would block other objects' sites.
             guard route.match != Route.Match(), !errors.contains(where: { $0.path.hasPrefix("\(path).match") }) else {
                 continue
             }
-            let answer = Route.DirectResponse(status: 503, body: ConfigurationFragment.closedText)
-            routes.append((listener, Route(match: route.match, target: .respond(answer))))
+            let response = Route.DirectResponse(status: 503, body: ConfigurationFragment.blockedRouteBody)
+            routes.append((listener, Route(match: route.match, target: .respond(response))))
         }
     }
 
@@ -85,25 +85,25 @@ struct FragmentContent: Sendable {
         _ entry: NamedConfigurationValue,
         pools: PoolNames,
         listeners: OpenListeners,
-        of part: ConfigurationFragment
+        of fragment: ConfigurationFragment
     ) -> [(listener: String, route: Route, path: String)] {
         guard let access = listeners[entry.name] else {
             let open = listeners.keys.sorted().joined(separator: ", ")
             entry.failName("this listener accepts no routes from this source; use one of: \(open)")
             return []
         }
-        if part.isOperators {
+        if fragment.isOperatorOwned {
             let section = Section(entry.field, keys: ["accept_proxy", "trusted_proxies"])
             let ranges = { (key: String) in section?.field(key)?.addressRanges() ?? [] }
-            fronts[entry.name] = (ranges("accept_proxy"), ranges("trusted_proxies"))
+            downstreamProxies[entry.name] = (ranges("accept_proxy"), ranges("trusted_proxies"))
             return []
         }
         let list = Section(entry.field, keys: ["routes"])?.required("routes", "which requests go to which pools")
         let fields = list?.list(of: "routes", limit: Listener.routeLimit) ?? []
         return fields.enumerated().compactMap { index, field in
             guard var route = Route.read(field, pools: pools, access: access)?.route else { return nil }
-            route.countedAs = part.sharesLimits ? part.origin : "\(part.origin) \(index)"
-            if part.source == .kubernetes, route.authentication != access.authentication {
+            route.limitScope = fragment.sharesLimits ? fragment.origin : "\(fragment.origin) \(index)"
+            if fragment.source == .kubernetes, route.authentication != access.authentication {
                 route.hasHostScopedIdentity = true
             }
             return (entry.name, route, field.path)
@@ -115,6 +115,6 @@ extension ConfigurationFragment {
     /// The errors that would block the fragment's routes, on listeners without access settings.
     package func errors(onListeners names: [String], checkRegex: (String) -> String?) -> [FragmentError] {
         let listeners = Dictionary(names.map { ($0, AccessSettings()) }) { first, _ in first }
-        return FragmentContent(self, for: listeners, checkRegex: checkRegex) { _ in [] }.faults.filter { !$0.isWarning }
+        return FragmentContent(self, for: listeners, checkRegex: checkRegex) { _ in [] }.diagnostics.filter { !$0.isWarning }
     }
 }

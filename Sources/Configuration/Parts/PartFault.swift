@@ -22,7 +22,7 @@ package struct FragmentError: Sendable, Hashable, CustomStringConvertible {
 /// An error with the age of its object, which determines the listing order.
 struct SortableFragmentError: Equatable {
     var age: FragmentAge
-    var fault: FragmentError
+    var diagnostic: FragmentError
 
-    init(_ fault: FragmentError, of part: ConfigurationFragment) { (age, self.fault) = (part.age, fault) }
+    init(_ diagnostic: FragmentError, of fragment: ConfigurationFragment) { (age, self.diagnostic) = (fragment.age, diagnostic) }
 }

@@ -4,10 +4,10 @@
 package struct FragmentMerger {
     private var sources: [FragmentTable] = []
     /// Keyed by origin.
-    private var known = ShardedTable<ParsedFragment>()
+    private var parsed = ShardedTable<ParsedFragment>()
     /// The listener settings that the cached fragments were parsed with.
     private var listeners: [FragmentSource: FragmentContent.OpenListeners] = [:]
-    private var joined: MergedFragments?
+    private var merged: MergedFragments?
     private var recentRoutes = RecentValues<Route.Options>()
     private var recentPools = RecentValues<Pool.Options>()
     private let host: String?
@@ -26,7 +26,7 @@ package struct FragmentMerger {
     ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
     ///   - checkFile: Returns the problems with a password hash or certificate.
     /// - Returns: The merged configuration and the fragments' errors and warnings.
-    package mutating func join(
+    package mutating func merge(
         _ sources: FragmentTable...,
         to file: Configuration,
         checkRegex: (String) -> String?,
@@ -39,55 +39,55 @@ package struct FragmentMerger {
             }
         }
         if listeners != self.listeners || sources.count != self.sources.count {
-            (known, joined, self.sources) = (ShardedTable(), nil, sources.map { _ in FragmentTable() })
+            (parsed, merged, self.sources) = (ShardedTable(), nil, sources.map { _ in FragmentTable() })
         }
-        var (gone, come) = ([ParsedFragment](), [ParsedFragment]())
+        var (removed, inserted) = ([ParsedFragment](), [ParsedFragment]())
         for (present, former) in zip(sources, self.sources) {
             for origin in present.names(differingFrom: former) {
-                if let old = known[origin] { gone.append(old) }
-                known[origin] = nil
-                guard let part = present[origin], let own = listeners[part.source] else { continue }
-                let open = part.listenerModels.isEmpty ? own : part.listenerModels.compactMapValues { own[$0] }
-                come.append(read(part, as: FragmentContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile)))
-                known[origin] = come.last
+                if let old = parsed[origin] { removed.append(old) }
+                parsed[origin] = nil
+                guard let fragment = present[origin], let own = listeners[fragment.source] else { continue }
+                let open = fragment.listenerTemplates.isEmpty ? own : fragment.listenerTemplates.compactMapValues { own[$0] }
+                inserted.append(read(fragment, as: FragmentContent(fragment, for: open, checkRegex: checkRegex, checkFile: checkFile)))
+                parsed[origin] = inserted.last
             }
         }
         (self.sources, self.listeners) = (sources, listeners)
-        let kept = joined.take().flatMap { $0.file == file ? $0.replacing(gone, by: come, among: known) : nil }
-        let whole = kept ?? MergedFragments(known, to: file)
-        joined = whole
-        return (whole.configuration, whole.faults)
+        let kept = merged.take().flatMap { $0.file == file ? $0.replacing(removed, by: inserted, among: parsed) : nil }
+        let whole = kept ?? MergedFragments(parsed, to: file)
+        merged = whole
+        return (whole.configuration, whole.diagnostics)
     }
 
     /// Interns the options of routes and pools, and records each pool's origin.
-    private mutating func read(_ part: ConfigurationFragment, as content: FragmentContent) -> ParsedFragment {
+    private mutating func read(_ fragment: ConfigurationFragment, as content: FragmentContent) -> ParsedFragment {
         var content = content
         for index in content.routes.indices { recentRoutes.share(&content.routes[index].route.options) }
         for index in content.pools.indices {
             recentPools.share(&content.pools[index].options)
-            content.pools[index].origin = part.origin
-            guard let host, part.source == .docker else { continue }
-            for place in content.pools[index].backends.indices {
-                content.pools[index].backends[place].name = "\(host)/\(content.pools[index].backends[place].name)"
+            content.pools[index].origin = fragment.origin
+            guard let host, fragment.source == .docker else { continue }
+            for backendIndex in content.pools[index].backends.indices {
+                content.pools[index].backends[backendIndex].name = "\(host)/\(content.pools[index].backends[backendIndex].name)"
             }
         }
-        return ParsedFragment(part, content)
+        return ParsedFragment(fragment, content)
     }
 }
 
 /// A fragment with its parsed content; a class, so that successive tables share it.
 final class ParsedFragment: Equatable, Sendable {
-    let part: ConfigurationFragment
+    let fragment: ConfigurationFragment
     let content: FragmentContent
 
-    init(_ part: ConfigurationFragment, _ content: FragmentContent) { (self.part, self.content) = (part, content) }
+    init(_ fragment: ConfigurationFragment, _ content: FragmentContent) { (self.fragment, self.content) = (fragment, content) }
 
     static func == (one: ParsedFragment, other: ParsedFragment) -> Bool { one === other }
 
     /// Returns a route with the pool indices of the merged configuration, which `poolIndex` looks up by name.
     func renumbered(_ route: Route, by poolIndex: (String) -> Int) -> Route {
         func index(_ own: Int) -> Int {
-            own < FragmentContent.firstPool ? own : poolIndex(content.pools[own - FragmentContent.firstPool].name)
+            own < FragmentContent.firstPoolIndex ? own : poolIndex(content.pools[own - FragmentContent.firstPoolIndex].name)
         }
         var changed = route
         switch route.target {
@@ -99,9 +99,9 @@ final class ParsedFragment: Equatable, Sendable {
         case .named, .redirect, .respond: break
         }
         if let mirror = route.mirror { changed.mirror?.pool = index(mirror.pool) }
-        if case .service(var service) = route.authentication, service.pool >= FragmentContent.firstPool {
+        if case .forwardAuth(var service) = route.authentication, service.pool >= FragmentContent.firstPoolIndex {
             service.pool = index(service.pool)
-            changed.authentication = .service(service)
+            changed.authentication = .forwardAuth(service)
         }
         return changed
     }

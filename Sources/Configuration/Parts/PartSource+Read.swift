@@ -1,6 +1,6 @@
 extension FragmentSource {
     /// The plural noun for the source's objects, for messages.
-    package var objects: String {
+    package var objectNoun: String {
         switch self {
         case .docker: "containers"
         case .kubernetes: "Ingresses"
@@ -9,7 +9,7 @@ extension FragmentSource {
 
     /// The sources that add routes to each listener; determined before the listeners are parsed.
     static func openListeners(in file: Section) -> [String: Set<FragmentSource>] {
-        let all = file.field("listeners")?.names ?? []
+        let all = file.field("listeners")?.mappingKeys ?? []
         var open: [String: Set<FragmentSource>] = [:]
         for source in allCases {
             guard let list = file.field(source.rawValue)?.entry("listener")?.value else { continue }
@@ -23,17 +23,17 @@ extension FragmentSource {
 
     /// Parses the `listener` key of the source's section, checking it against the static `listeners`.
     func readListeners(_ section: Section, among listeners: [Listener]) -> [String] {
-        let list = section.required("listener", "which of the listeners gets the \(objects)' routes")
+        let list = section.required("listener", "which of the listeners gets the \(objectNoun)' routes")
         return (list?.list(of: "listeners", limit: listeners.count + 1) ?? []).compactMap { field in
             guard let name = field.text(expecting: "the name of a listener") else { return nil }
             guard let listener = listeners.first(where: { $0.name == name }) else {
                 let names = listeners.map(\.name)
                 let hint = field.report.hint(for: name, among: names, otherwise: "use a name defined in listeners")
-                field.fail("no listener is named \(DiagnosticText.text(name))\(hint)")
+                field.fail("no listener is named \(DiagnosticText.quoted(name))\(hint)")
                 return nil
             }
             guard listener.streams == nil, listener.sessions == nil else {
-                field.fail("\(objects) support only HTTP routes; name a listener without protocol: tcp or udp")
+                field.fail("\(objectNoun) support only HTTP routes; name a listener without protocol: tcp or udp")
                 return nil
             }
             return name

@@ -6,7 +6,7 @@ import Base
 struct RouteBucket {
     /// One host of a fragment's route.
     struct Entry: Comparable {
-        let part: ParsedFragment
+        let parsed: ParsedFragment
         /// The hash of its ``RouteClaim``.
         let claim: Int
         let rank: RouteRank
@@ -17,11 +17,11 @@ struct RouteBucket {
         /// Orders by rank, then by the object's age, then by position within the object.
         static func < (one: Self, other: Self) -> Bool {
             guard one.rank == other.rank else { return one.rank < other.rank }
-            guard one.part === other.part else { return one.part.part.age < other.part.part.age }
+            guard one.parsed === other.parsed else { return one.parsed.fragment.age < other.parsed.fragment.age }
             return (one.route, one.host) < (other.route, other.host)
         }
 
-        func hasSameRoute(as other: Self) -> Bool { part === other.part && route == other.route }
+        func hasSameRoute(as other: Self) -> Bool { parsed === other.parsed && route == other.route }
     }
 
     private struct List {
@@ -34,7 +34,7 @@ struct RouteBucket {
     /// The length above which a list is split.
     ///
     /// A change rebuilds one list, and a request searches its host's lists in turn.
-    static let listMax = 256
+    static let maxListLength = 256
 
     private var lists: [List] = []
     /// As of the last ``update(_:)``.
@@ -42,13 +42,13 @@ struct RouteBucket {
 
     mutating func insert(_ entry: Entry) {
         guard !lists.isEmpty else { return lists = [List(entries: [entry])] }
-        outdateRivals(of: entry)
+        invalidateConflicting(of: entry)
         let index = list(of: entry)
         lists[index].group = nil
         lists[index].entries.insert(entry, at: lists[index].entries.partitionPoint { entry < $0 })
         let entries = lists[index].entries
         // The hosts of one route stay together, so that all nodes count the same routes.
-        guard entries.count > Self.listMax,
+        guard entries.count > Self.maxListLength,
             let cut = (entries.count / 2..<entries.count).first(where: {
                 !entries[$0].hasSameRoute(as: entries[$0 - 1])
             })
@@ -58,16 +58,16 @@ struct RouteBucket {
 
     /// Removes an entry, which must be present.
     mutating func remove(_ entry: Entry) {
-        outdateRivals(of: entry)
+        invalidateConflicting(of: entry)
         let index = list(of: entry)
         lists[index].entries.remove(at: lists[index].entries.partitionPoint { entry <= $0 })
         if lists[index].entries.isEmpty { lists.remove(at: index) } else { lists[index].group = nil }
     }
 
     /// Marks the entry's group for rebuilding.
-    mutating func outdate(_ entry: Entry) { lists[list(of: entry)].group = nil }
+    mutating func invalidate(_ entry: Entry) { lists[list(of: entry)].group = nil }
 
-    mutating func outdateAll() {
+    mutating func invalidateAll() {
         for index in lists.indices { lists[index].group = nil }
     }
 
@@ -81,7 +81,7 @@ struct RouteBucket {
         var owners: [Int: ParsedFragment] = [:]
         // Entries with one claim have one rank, so the oldest comes first.
         for list in lists where !open.isEmpty {
-            for entry in list.entries where open.remove(entry.claim) != nil { owners[entry.claim] = entry.part }
+            for entry in list.entries where open.remove(entry.claim) != nil { owners[entry.claim] = entry.parsed }
         }
         for index in outdated { lists[index].group = make(lists[index].entries, owners) }
         groups = lists.compactMap(\.group)
@@ -91,7 +91,7 @@ struct RouteBucket {
     private func list(of entry: Entry) -> Int { max(0, lists.partitionPoint { entry < $0.entries[0] } - 1) }
 
     /// Invalidates groups with the same claim, whose owner may change.
-    private mutating func outdateRivals(of entry: Entry) {
+    private mutating func invalidateConflicting(of entry: Entry) {
         for index in lists.indices
         where lists[index].group != nil && lists[index].entries.contains(where: { $0.claim == entry.claim }) {
             lists[index].group = nil
@@ -101,7 +101,7 @@ struct RouteBucket {
     private mutating func mergeShortLists() {
         for index in lists.indices.dropFirst().reversed() {
             guard lists[index - 1].group == nil || lists[index].group == nil,
-                lists[index - 1].entries.count + lists[index].entries.count <= Self.listMax
+                lists[index - 1].entries.count + lists[index].entries.count <= Self.maxListLength
             else { continue }
             lists[index - 1] = List(entries: lists[index - 1].entries + lists[index].entries)
             lists.remove(at: index)

@@ -3,16 +3,16 @@ struct RouteClaim: Hashable {
     /// nil for every host.
     var host: Route.Host?
     /// The regex that the Host header must match, if any.
-    var expression: String?
+    var regex: String?
     /// nil for all paths.
     var path: Route.Path?
 
     /// Returns one claim per host of a route; see ``ConfigurationPart/originalPaths``.
     static func all(of match: Route.Match, writtenPaths: [String: String] = [:]) -> [Self] {
         var path = match.path
-        if case .regex(let expression) = path, let written = writtenPaths[expression] { path = .prefix(written) }
+        if case .regex(let regex) = path, let written = writtenPaths[regex] { path = .prefix(written) }
         return (match.hosts.isEmpty ? [nil] : match.hosts.map(Optional.some)).map { host in
-            Self(host: host, expression: match.hostExpression, path: path == .prefix("/") ? nil : path)
+            Self(host: host, regex: match.hostRegex, path: path == .prefix("/") ? nil : path)
         }
     }
 
@@ -22,10 +22,10 @@ struct RouteClaim: Hashable {
             switch self.host {
             case .exact(let name): name
             case .wildcard(let suffix): "*.\(suffix)"
-            case nil: expression.map { "every host like \(DiagnosticText.line($0))" } ?? "every host"
+            case nil: regex.map { "every host like \(DiagnosticText.sanitized($0))" } ?? "every host"
             }
         return switch path {
-        case .exact(let path), .prefix(let path), .regex(let path): "\(host) with the path \(DiagnosticText.line(path))"
+        case .exact(let path), .prefix(let path), .regex(let path): "\(host) with the path \(DiagnosticText.sanitized(path))"
         case nil: host
         }
     }
@@ -47,7 +47,7 @@ struct RouteRank: Comparable {
             case .exact: 0
             // A domain has at most 253 bytes.
             case .wildcard(let suffix): Int32(clamping: 1_000 - suffix.utf8.count)
-            case nil: claim.expression == nil ? 1_001 : 1_000
+            case nil: claim.regex == nil ? 1_001 : 1_000
             }
         path =
             switch claim.path {
@@ -61,12 +61,12 @@ struct RouteRank: Comparable {
     /// The rank on an ``OpenedListener``: exact paths, regexes, then prefixes; ties go by method, headers, then query.
     ///
     /// The routes of the object that opens the listener come last for their hosts.
-    init(_ claim: RouteClaim, opened match: Route.Match, of part: ConfigurationFragment) {
+    init(_ claim: RouteClaim, opened match: Route.Match, of fragment: ConfigurationFragment) {
         self.init(RouteClaim(host: claim.host, path: claim.path))
         switch claim.path {
         case .exact: path = .min
         case .regex: path = .min + 1
-        case .prefix, nil: if !part.openedListeners.isEmpty { path = .max }
+        case .prefix, nil: if !fragment.dynamicListeners.isEmpty { path = .max }
         }
         // A route has at most 64 conditions of each kind.
         let weight = (match.methods.isEmpty ? 0 : 1 << 16) + match.headers.count << 8 + match.query.count
@@ -80,9 +80,9 @@ struct RouteRank: Comparable {
 
 extension Route.Match {
     /// The regex that the Host header must match, if any.
-    fileprivate var hostExpression: String? {
-        for field in headers where field.name == "host" {
-            if case .regex(let expression) = field.value { return expression }
+    fileprivate var hostRegex: String? {
+        for header in headers where header.name == "host" {
+            if case .regex(let regex) = header.value { return regex }
         }
         return nil
     }

@@ -13,17 +13,17 @@ package final class RouteGroup: Equatable, Sendable {
     }
 
     /// The index of the last bucket, which equals the number of exact-host buckets.
-    package static let widerBucket = 256
+    package static let wildcardBucket = 256
 
     package let bucket: Int
     package let routes: [Route]
     /// The errors of rejected routes and hosts.
-    let refusals: [SortableFragmentError]
+    let rejections: [SortableFragmentError]
     /// Empty unless the listener orders certificates for the hosts of its routes.
-    let orderedHosts: [ACMEHost]
+    let acmeHosts: [ACMEHost]
 
-    init(bucket: Int, routes: [Route], refusals: [SortableFragmentError] = [], orderedHosts: [ACMEHost] = []) {
-        (self.bucket, self.routes, self.refusals, self.orderedHosts) = (bucket, routes, refusals, orderedHosts)
+    init(bucket: Int, routes: [Route], rejections: [SortableFragmentError] = [], acmeHosts: [ACMEHost] = []) {
+        (self.bucket, self.routes, self.rejections, self.acmeHosts) = (bucket, routes, rejections, acmeHosts)
     }
 
     package static func == (one: RouteGroup, other: RouteGroup) -> Bool { one === other || one.routes == other.routes }
@@ -33,31 +33,31 @@ package final class RouteGroup: Equatable, Sendable {
         var hash: UInt32 = 0
         // The bit 0x20 makes letters lower case; a name may end with a dot.
         for byte in name where byte != UInt8(ascii: ".") { hash = (hash ^ UInt32(byte | 0x20)) &* 0x9E37_79B1 }
-        return Int(hash >> 16) % widerBucket
+        return Int(hash >> 16) % wildcardBucket
     }
 
     /// A nil `host` means any host.
     static func bucket(of host: Route.Host?) -> Int {
-        guard case .exact(var name)? = host else { return widerBucket }
+        guard case .exact(var name)? = host else { return wildcardBucket }
         return name.withUTF8 { bucket(ofHost: UnsafeRawBufferPointer($0)) }
     }
 }
 
 extension Listener {
     /// All routes, in matching order.
-    package var routeGroups: [[Route]] { [leadingGroup] + added.map(\.routes) }
+    package var routeGroups: [[Route]] { [leadingGroup] + dynamicRoutes.map(\.routes) }
 
     /// The static routes that precede the ``dynamicRoutes``; all static routes if there are no dynamic ones.
-    package var leadingGroup: [Route] { added.isEmpty ? routes : leadingRoutes }
+    package var leadingGroup: [Route] { dynamicRoutes.isEmpty ? routes : leadingRoutes }
 
     /// The static routes except for a final catch-all, which goes after the dynamic routes.
-    var leadingRoutes: [Route] { routes.last?.takesTheRest == true ? routes.dropLast() : routes }
+    var leadingRoutes: [Route] { routes.last?.isCatchAll == true ? routes.dropLast() : routes }
 }
 
 extension Route {
     /// Whether its target is looked up in a map, so that it may match nothing.
-    var isNamedByMap: Bool { if case .named = target { true } else { false } }
+    var hasMappedTarget: Bool { if case .named = target { true } else { false } }
 
     /// Whether the route matches every request that reaches it.
-    fileprivate var takesTheRest: Bool { match == Match() && schemeItLeadsTo == nil && !isNamedByMap }
+    fileprivate var isCatchAll: Bool { match == Match() && schemeOnlyRedirect == nil && !hasMappedTarget }
 }

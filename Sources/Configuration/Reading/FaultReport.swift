@@ -12,7 +12,7 @@ final class ValidationReport {
     /// The instances that share this host.
     let host: HostInfo
     /// Whether the input is a fragment, which may not reference the host's resources.
-    var isOfPart: Bool { allowedKeys != nil }
+    var isFragment: Bool { allowedKeys != nil }
     /// The keys that the container or Kubernetes object may set; nil when a file is read.
     let allowedKeys: Set<String>?
     /// The files that were read, indexed by ``SourceLocation/fileIndex``.
@@ -21,11 +21,11 @@ final class ValidationReport {
     private(set) var errors: [ConfigurationError] = []
     private(set) var warnings: [ConfigurationError] = []
     /// Warnings that are reported only if there are no errors.
-    private var remarks: [ConfigurationError] = []
+    private var deferredWarnings: [ConfigurationError] = []
     /// Regexes for the caller to compile.
     ///
     /// Storing the `Field` itself would create a reference cycle.
-    private var expressions: [(text: String, path: String, location: SourceLocation)] = []
+    private var regexes: [(text: String, path: String, location: SourceLocation)] = []
     /// Referenced files for the caller to validate.
     private var files: [(file: ConfiguredFile, path: String, location: SourceLocation)] = []
     /// The map names that templates may use.
@@ -34,7 +34,7 @@ final class ValidationReport {
     var openListeners: [String: Set<FragmentSource>] = [:]
     /// The shared fragment, which owns all files from index `firstSource` on.
     private(set) var shared: (part: SharedFragment, firstSource: Int)?
-    private var hints = 0
+    private var hintCount = 0
 
     /// Creates an empty report for the main file named `file`.
     init(file: String, host: HostInfo = HostInfo()) {
@@ -44,7 +44,7 @@ final class ValidationReport {
     }
 
     /// Creates an empty report for a fragment.
-    init(ofPart origin: String, allowedKeys: Set<String> = AllowedKeys.tenant) {
+    init(forFragment origin: String, allowedKeys: Set<String> = AllowedKeys.tenant) {
         host = HostInfo()
         self.allowedKeys = allowedKeys
         sources = [Source(name: origin, text: "")]
@@ -57,7 +57,7 @@ final class ValidationReport {
     }
 
     /// Attributes all files added from now on to a shared fragment.
-    func begin(_ part: SharedFragment) { shared = (part, sources.count) }
+    func begin(_ fragment: SharedFragment) { shared = (fragment, sources.count) }
 
     /// Stores a file's text, so that lines with errors can be searched for invisible characters.
     func setText(_ text: String, of source: Int) {
@@ -65,11 +65,11 @@ final class ValidationReport {
     }
 
     /// `FILE:LINE`.
-    func text(of place: SourceLocation) -> String { "\(sources[place.source].name):\(place.line)" }
+    func text(of location: SourceLocation) -> String { "\(sources[location.fileIndex].name):\(location.line)" }
 
     /// Adds an error, by default for the file as a whole.
     func add(_ message: String, path: String = "", at location: SourceLocation = SourceLocation(line: 1, column: 1)) {
-        let file = sources[location.source].name
+        let file = sources[location.fileIndex].name
         errors.append(ConfigurationError(file: file, location: location, path: path, message: message))
     }
 
@@ -78,42 +78,42 @@ final class ValidationReport {
     }
 
     /// Adds a warning that is given only if there are no errors.
-    func remark(_ message: String, path: String, at location: SourceLocation) {
-        remarks.append(warning(message, path: path, at: location))
+    func warnIfValid(_ message: String, path: String, at location: SourceLocation) {
+        deferredWarnings.append(warning(message, path: path, at: location))
     }
 
     private func warning(_ message: String, path: String, at location: SourceLocation) -> ConfigurationError {
-        let file = sources[location.source].name
+        let file = sources[location.fileIndex].name
         return ConfigurationError(file: file, location: location, path: path, message: message, isWarning: true)
     }
 
     /// Returns `; did you mean "x"?`, or `; ` and `otherwise` if no name is close; empty after ``hintLimit`` hints.
     func hint(for written: String, among names: [String], otherwise: @autoclosure () -> String) -> String {
-        guard hints < Self.hintLimit else { return "" }
+        guard hintCount < Self.hintLimit else { return "" }
         let near = nearest(to: written, among: names)
-        return near.map { "; did you mean \(DiagnosticText.text($0))?" } ?? "; " + otherwise()
+        return near.map { "; did you mean \(DiagnosticText.quoted($0))?" } ?? "; " + otherwise()
     }
 
     /// The closest name; nil if none is close, or after ``hintLimit`` hints.
     func nearest(to written: String, among names: [String]) -> String? {
-        hints += 1
-        return hints <= Self.hintLimit ? NameSuggestion.of(written, among: names) : nil
+        hintCount += 1
+        return hintCount <= Self.hintLimit ? NameSuggestion.closest(written, among: names) : nil
     }
 
     /// Queues a regex for validation.
-    func expect(expression text: String, at field: ConfigurationValue) {
-        expressions.append((text, field.path, field.location))
+    func deferCheck(regex text: String, at field: ConfigurationValue) {
+        regexes.append((text, field.path, field.location))
     }
 
     /// Queues a file for validation.
-    func expect(file: ConfiguredFile, at field: ConfigurationValue) {
-        if isOfPart, file.path != nil {
-            field.refuseInPart()
+    func deferCheck(file: ConfiguredFile, at field: ConfigurationValue) {
+        if isFragment, file.path != nil {
+            field.rejectInFragment()
             return
         }
         // Not every key parses its path with `absolutePath`.
-        if let part = field.sharedPart, let path = file.path, !part.places.values.contains(path),
-            field.hostPath(path, in: part) == nil
+        if let fragment = field.sharedFragment, let path = file.path, !fragment.localPaths.values.contains(path),
+            field.hostPath(path, in: fragment) == nil
         {
             return
         }
@@ -122,19 +122,19 @@ final class ValidationReport {
 
     /// Validates the queued regexes and files with the callbacks passed to `Configuration.load`.
     func check(regex checkRegex: (String) -> String?, file checkFile: (ConfiguredFile) -> [FileProblem]) {
-        for expression in expressions {
-            if let problem = checkRegex(expression.text) {
+        for regex in regexes {
+            if let problem = checkRegex(regex.text) {
                 add(
-                    "must be a regular expression (PCRE2): \(DiagnosticText.line(problem))",
-                    path: expression.path,
-                    at: expression.location
+                    "must be a regular expression (PCRE2): \(DiagnosticText.sanitized(problem))",
+                    path: regex.path,
+                    at: regex.location
                 )
             }
         }
         for (file, path, location) in files {
-            if let name = file.path, let folder = host.hiddenFolders.first(where: { name.hasPrefix($0 + "/") }) {
+            if let name = file.path, let directory = host.inaccessibleDirectories.first(where: { name.hasPrefix($0 + "/") }) {
                 add(
-                    "\(name): the service cannot access \(folder); move the file, for example to /etc/apus",
+                    "\(name): the service cannot access \(directory); move the file, for example to /etc/apus",
                     path: path,
                     at: location
                 )
@@ -154,20 +154,20 @@ final class ValidationReport {
     /// Without errors, adds the deferred warnings and returns nil.
     func finish() -> ConfigurationErrors? {
         guard !errors.isEmpty else {
-            warnings += remarks
+            warnings += deferredWarnings
             return nil
         }
         for (number, source) in sources.enumerated() {
-            let lines = Set(errors.lazy.map(\.location).filter { $0.source == number }.map(\.line))
+            let lines = Set(errors.lazy.map(\.location).filter { $0.fileIndex == number }.map(\.line))
             for problem in HiddenCharacters.problems(in: source.text, onLines: lines).prefix(Self.hintLimit) {
-                var place = problem.location
-                place.source = number
-                add(problem.message, at: place)
+                var location = problem.location
+                location.fileIndex = number
+                add(problem.message, at: location)
             }
         }
         let order = errors.indices.sorted { left, right in
             let (one, other) = (errors[left].location, errors[right].location)
-            return (one.source, one.line, one.column, left) < (other.source, other.line, other.column, right)
+            return (one.fileIndex, one.line, one.column, left) < (other.fileIndex, other.line, other.column, right)
         }
         return ConfigurationErrors(errors: order.map { errors[$0] })
     }

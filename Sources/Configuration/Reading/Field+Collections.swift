@@ -40,7 +40,7 @@ extension ConfigurationValue {
     }
 
     /// The 1 to `limit` entries of a mapping; reports an error and returns none for any other value.
-    func named(_ what: String, limit: Int) -> [NamedConfigurationValue] {
+    func namedEntries(_ what: String, limit: Int) -> [NamedConfigurationValue] {
         guard case .mapping(let entries) = value, !entries.isEmpty else {
             let remedy = value.isEmpty ? "name at least one, indented below the key" : nil
             failExpecting("a mapping of \(what)", remedy: remedy)

@@ -23,7 +23,7 @@ struct ConfigurationValue {
     /// Reports "must be ..., got ...", unless the value was already reported as invalid.
     func failExpecting(_ expected: String, remedy: String? = nil) {
         if case .invalid = value { return }
-        let got = value.isEmpty ? "nothing" : value.shown
+        let got = value.isEmpty ? "nothing" : value.displayText
         fail("must be \(expected), got \(got)" + (remedy.map { "; " + $0 } ?? ""))
     }
 
@@ -42,18 +42,18 @@ struct ConfigurationValue {
     }
 
     /// A string that is never displayed, and so may be a secret from `${file:PATH}`.
-    func hiddenText(expecting expected: String) -> String? {
+    func secretText(expecting expected: String) -> String? {
         if case .secret(let text) = value { text } else { text(expecting: expected) }
     }
 
     /// The keys of a mapping; nil for any other value.
-    var names: [String]? { if case .mapping(let entries) = value { entries.map(\.key) } else { nil } }
+    var mappingKeys: [String]? { if case .mapping(let entries) = value { entries.map(\.key) } else { nil } }
 
     /// Whether the value is a keyword such as `auto`, ignoring case.
-    func isWord(_ word: String) -> Bool { value.scalar?.lowercased() == word }
+    func isKeyword(_ word: String) -> Bool { value.scalar?.lowercased() == word }
 
     /// Whether the value switches something off.
-    var isOff: Bool { value.truth == false }
+    var isOff: Bool { value.boolValue == false }
 
     /// A name that satisfies ``Names/isName(_:)``.
     func name() -> String? {
@@ -71,12 +71,12 @@ struct ConfigurationValue {
     func absolutePath(of what: String, or other: String? = nil, mayBeBundled: Bool = false) -> String? {
         let expected = (other.map { "\($0), or " } ?? "") + "the absolute path of \(what)"
         guard let path = text(expecting: expected) else { return nil }
-        guard path.hasPrefix("/") || sharedPart != nil, !path.hasSuffix("/"), NameSyntax.isPrintable(path) else {
+        guard path.hasPrefix("/") || sharedFragment != nil, !path.hasSuffix("/"), NameSyntax.isPrintable(path) else {
             failExpecting(expected)
             return nil
         }
-        guard let sharedPart else { return path }
-        return hostPath(path, in: sharedPart, mayBeBundled: mayBeBundled)
+        guard let sharedFragment else { return path }
+        return hostPath(path, in: sharedFragment, mayBeBundled: mayBeBundled)
     }
 
     func integer(in range: ClosedRange<Int>) -> Int? {
@@ -87,7 +87,7 @@ struct ConfigurationValue {
 
     /// `true` or `false`, or another word for one of them.
     func boolean() -> Bool? {
-        if let truth = value.truth { return truth }
+        if let truth = value.boolValue { return truth }
         failExpecting("true or false")
         return nil
     }
@@ -126,9 +126,9 @@ struct ConfigurationValue {
         }
         let lower = text.lowercased()
         if let name = names.first(where: { $0.lowercased() == lower }) { return name }
-        if let truth = value.truth, names.contains("\(truth)") { return "\(truth)" }
+        if let truth = value.boolValue, names.contains("\(truth)") { return "\(truth)" }
         let near = value.isEmpty ? nil : report.nearest(to: text, among: names)
-        failExpecting(DiagnosticText.choice(names), remedy: near.map { "did you mean \(DiagnosticText.text($0))?" })
+        failExpecting(DiagnosticText.choice(names), remedy: near.map { "did you mean \(DiagnosticText.quoted($0))?" })
         return nil
     }
 }

@@ -6,19 +6,19 @@ struct IncludeResolver {
     /// The maximum number of files in a configuration.
     static let fileLimit = 1_000
     /// Sections whose entries may span several files.
-    private static let sharedSections: Set<String> = ["listeners", "pools"]
+    private static let mergeableSections: Set<String> = ["listeners", "pools"]
     /// Sections that may also be split between the host's files and the shared fragment.
     private static let splitSections: Set<String> = ["maps", "certificates"]
 
     private let report: ValidationReport
-    private var surroundings: any ConfigurationEnvironment
+    private var environment: any ConfigurationEnvironment
     /// Where each file was included, keyed by file identity.
-    private var places: [String: SourceLocation] = [:]
+    private var includeLocations: [String: SourceLocation] = [:]
     /// Files that remain to be read, the next one last.
-    private var waiting: [PendingFile] = []
+    private var pending: [PendingFile] = []
     private var size = 0
     /// Whether every file could be read; otherwise, validation would report spurious missing entries.
-    private var isWhole = true
+    private var isComplete = true
     private var sections: [ConfigurationTree.Entry] = []
     /// The index of each section in `sections`; `owners` has the location of each mergeable entry.
     private var indices: [String: Int] = [:]
@@ -31,39 +31,39 @@ struct IncludeResolver {
     }
 
     /// `report` receives the errors and must already have the main file.
-    init(report: ValidationReport, surroundings: any ConfigurationEnvironment) {
+    init(report: ValidationReport, environment: any ConfigurationEnvironment) {
         self.report = report
-        self.surroundings = surroundings
+        self.environment = environment
     }
 
     /// Returns the merged tree; reports an error and returns nil if a file cannot be read.
     mutating func tree(of bytes: [UInt8], named path: String, sharing shared: SharedFragment? = nil) -> ConfigurationTree? {
-        places[surroundings.identity(of: path)] = SourceLocation(line: 1, column: 1)
-        guard var root = part(bytes, source: 0, path: path) else { return nil }
+        includeLocations[environment.identity(of: path)] = SourceLocation(line: 1, column: 1)
+        guard var root = parseFile(bytes, source: 0, path: path) else { return nil }
         // The caller reports a root that is not a mapping.
         guard case .mapping(let entries) = root.value else { return root }
-        take(entries, of: path)
-        while let next = waiting.popLast() { read(next) }
+        addSections(entries, of: path)
+        while let next = pending.popLast() { read(next) }
         if let shared {
             report.begin(shared)
-            surroundings = SharedFragmentEnvironment(part: shared, host: surroundings)
+            environment = SharedFragmentEnvironment(fragment: shared, host: environment)
             let place = indices["rollout"].map { sections[$0].keyLocation } ?? root.location
-            waiting = [
+            pending = [
                 PendingFile(
                     path: shared.name,
                     field: ConfigurationValue(value: .invalid, location: place, path: "rollout", report: report)
                 )
             ]
-            while let next = waiting.popLast() { read(next) }
+            while let next = pending.popLast() { read(next) }
         }
         root.value = .mapping(sections)
-        return isWhole ? root : nil
+        return isComplete ? root : nil
     }
 
-    private mutating func part(_ bytes: [UInt8], source: Int, path: String) -> ConfigurationTree? {
+    private mutating func parseFile(_ bytes: [UInt8], source: Int, path: String) -> ConfigurationTree? {
         func fail(_ message: String, at place: SourceLocation) {
             var place = place
-            place.source = source
+            place.fileIndex = source
             report.add(message, at: place)
         }
         size += bytes.count
@@ -78,8 +78,8 @@ struct IncludeResolver {
             let text = try SourceText.decoded(bytes)
             if let problem = SourceText.forbiddenCharacter(in: text) { throw problem }
             report.setText(text, of: source)
-            let insertions = VariableExpander(surroundings: surroundings, directory: Self.directory(of: path))
-            return YAMLReader.tree(of: text, report: report, source: source, insertions: insertions)
+            let insertions = VariableExpander(environment: environment, directory: Self.directory(of: path))
+            return YAMLReader.tree(of: text, report: report, source: source, expander: insertions)
         } catch {
             fail(error.message, at: error.location)
             return nil
@@ -88,37 +88,37 @@ struct IncludeResolver {
 
     /// Reads an included file and adds its sections.
     private mutating func read(_ file: PendingFile) {
-        let shown = DiagnosticText.line(file.path)
-        let identity = surroundings.identity(of: file.path)
-        if let other = places[identity] {
-            isWhole = false
+        let shown = DiagnosticText.sanitized(file.path)
+        let identity = environment.identity(of: file.path)
+        if let other = includeLocations[identity] {
+            isComplete = false
             let isFirst = other == SourceLocation(line: 1, column: 1)
             let reason = isFirst ? "is the configuration itself" : "is included already at \(report.text(of: other))"
             file.field.fail("\(shown) \(reason); include each file once, for example with conf.d/*.yaml")
             return
         }
-        places[identity] = file.field.location
-        guard places.count <= Self.fileLimit else {
-            if isWhole { file.field.fail("must be at most \(Self.fileLimit) files in total; merge some of them") }
-            isWhole = false
+        includeLocations[identity] = file.field.location
+        guard includeLocations.count <= Self.fileLimit else {
+            if isComplete { file.field.fail("must be at most \(Self.fileLimit) files in total; merge some of them") }
+            isComplete = false
             return
         }
         do throws(UnreadableFile) {
-            let bytes = try surroundings.bytes(of: file.path)
+            let bytes = try environment.bytes(of: file.path)
             let source = report.addSource(named: file.path)
-            guard let tree = part(bytes, source: source, path: file.path) else {
-                isWhole = false
+            guard let tree = parseFile(bytes, source: source, path: file.path) else {
+                isComplete = false
                 return
             }
             guard case .mapping(let entries) = tree.value else {
-                isWhole = false
+                isComplete = false
                 let expected = "must be a mapping with keys such as listeners and pools"
-                report.add("\(expected), got \(tree.value.shown)", at: tree.location)
+                report.add("\(expected), got \(tree.value.displayText)", at: tree.location)
                 return
             }
-            take(entries, of: file.path)
+            addSections(entries, of: file.path)
         } catch {
-            isWhole = false
+            isComplete = false
             switch error {
             case .directory: file.field.fail("\(shown) is a directory; write \(shown)/*.yaml for the files in it")
             case .failure(let reason): file.field.fail("\(shown) cannot be read: \(reason)")
@@ -127,17 +127,17 @@ struct IncludeResolver {
     }
 
     /// Adds a file's sections and queues its includes.
-    private mutating func take(_ entries: [ConfigurationTree.Entry], of path: String) {
+    private mutating func addSections(_ entries: [ConfigurationTree.Entry], of path: String) {
         // Keys with the `x-` prefix only hold YAML anchors.
         for entry in entries where !entry.key.hasPrefix("x-") && isAllowed(entry) {
             if entry.key == "include" {
-                waiting += files(of: entry, in: Self.directory(of: path)).reversed()
+                pending += files(of: entry, in: Self.directory(of: path)).reversed()
             } else if let index = indices[entry.key] {
-                join(entry, with: index)
+                merge(entry, with: index)
             } else {
                 indices[entry.key] = sections.count
                 sections.append(entry)
-                if Self.sharedSections.union(Self.splitSections).contains(entry.key),
+                if Self.mergeableSections.union(Self.splitSections).contains(entry.key),
                     case .mapping(let named) = entry.tree.value
                 {
                     for one in named { owners["\(entry.key).\(one.key)"] = one.keyLocation }
@@ -152,7 +152,7 @@ struct IncludeResolver {
         let field = ConfigurationValue(
             value: entry.tree.value,
             location: entry.keyLocation,
-            path: DiagnosticText.line(entry.key),
+            path: DiagnosticText.sanitized(entry.key),
             report: report,
             schemaPath: entry.key
         )
@@ -161,13 +161,13 @@ struct IncludeResolver {
     }
 
     /// Merges a section that an earlier file also defines.
-    private mutating func join(_ entry: ConfigurationTree.Entry, with index: Int) {
+    private mutating func merge(_ entry: ConfigurationTree.Entry, with index: Int) {
         let isSplit = report.shared != nil && Self.splitSections.contains(entry.key)
-        guard Self.sharedSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
+        guard Self.mergeableSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
             case .mapping(let present) = sections[index].tree.value
         else {
             let place = report.text(of: sections[index].keyLocation)
-            report.add("is also at \(place); keep one", path: DiagnosticText.line(entry.key), at: entry.keyLocation)
+            report.add("is also at \(place); keep one", path: DiagnosticText.sanitized(entry.key), at: entry.keyLocation)
             return
         }
         var joined = present
@@ -191,8 +191,8 @@ struct IncludeResolver {
             guard let written = field.text(expecting: "a file, or a pattern such as conf.d/*.yaml") else { return [] }
             let path = written.hasPrefix("/") ? written : directory + written
             guard written.contains(where: { "*?[".contains($0) }) else { return [PendingFile(path: path, field: field)] }
-            let found = surroundings.paths(matching: path)
-            if found.isEmpty { field.warn("no file matches \(DiagnosticText.line(path))") }
+            let found = environment.paths(matching: path)
+            if found.isEmpty { field.warn("no file matches \(DiagnosticText.sanitized(path))") }
             return found.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }.map { PendingFile(path: $0, field: field) }
         }
     }

@@ -8,7 +8,7 @@ enum NameSuggestion {
     /// The name closest to `written`, if any is close.
     ///
     /// Ignores case, `-` and `_`; up to a third of the letters, at most three, may differ.
-    static func of(_ written: String, among names: [String]) -> String? {
+    static func closest(_ written: String, among names: [String]) -> String? {
         let wanted = normalized(written)
         var best: (name: String, distance: Int)?
         for name in names {

@@ -39,13 +39,13 @@ struct Section {
             field.report.add(message, path: path, at: entry.keyLocation)
         }
         // Below a forbidden key, the error for that key is enough.
-        if field.report.isOfPart || field.report.shared != nil, field.isKeyAllowed {
+        if field.report.isFragment || field.report.shared != nil, field.isKeyAllowed {
             for key in keys { self.field(key)?.requireAllowedKey() }
         }
     }
 
     private static func hint(for key: String, among keys: [String], report: ValidationReport) -> String {
-        if let name = KeySynonyms.name(for: key, among: keys) { return "; did you mean \(DiagnosticText.text(name))?" }
+        if let name = KeySynonyms.name(for: key, among: keys) { return "; did you mean \(DiagnosticText.quoted(name))?" }
         if let remedy = Self.spaceRemedy(key, among: keys) { return "; \(remedy)" }
         return report.hint(for: key, among: keys, otherwise: "known keys are \(keys.joined(separator: ", "))")
     }
@@ -53,7 +53,7 @@ struct Section {
     /// The remedy for text such as `pool:web`, which YAML parses as one scalar.
     private static func spaceRemedy(_ text: String, among keys: [String]) -> String? {
         guard let colon = text.firstIndex(of: ":"), keys.contains(String(text[..<colon])) else { return nil }
-        return "put a space after the colon of \(DiagnosticText.text("\(text[...colon])"))"
+        return "put a space after the colon of \(DiagnosticText.quoted("\(text[...colon])"))"
     }
 
     /// The value of a key; nil when the section has no such key.

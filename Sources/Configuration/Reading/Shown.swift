@@ -3,24 +3,24 @@ enum DiagnosticText {
     /// The maximum number of characters shown.
     private static let limit = 64
 
-    static func text(_ text: String) -> String {
-        "\"\(line(text))\""
+    static func quoted(_ text: String) -> String {
+        "\"\(sanitized(text))\""
     }
 
     /// Text without line breaks and control characters, cut to a sensible length.
-    static func line(_ text: String) -> String {
-        var shown = ""
+    static func sanitized(_ text: String) -> String {
+        var displayText = ""
         for scalar in text.unicodeScalars.prefix(limit) {
             switch scalar.properties.generalCategory {
             case .control, .format, .lineSeparator, .paragraphSeparator, .surrogate, .unassigned, .privateUse:
-                shown += codePoint(scalar)
+                displayText += codePoint(scalar)
             case .spaceSeparator where scalar != " ":
-                shown += codePoint(scalar)
+                displayText += codePoint(scalar)
             default:
-                shown.unicodeScalars.append(scalar)
+                displayText.unicodeScalars.append(scalar)
             }
         }
-        return text.unicodeScalars.dropFirst(limit).isEmpty ? shown : shown + "..."
+        return text.unicodeScalars.dropFirst(limit).isEmpty ? displayText : displayText + "..."
     }
 
     /// `U+000A`.
@@ -31,13 +31,13 @@ enum DiagnosticText {
 
     /// The path of a key below `path`.
     static func path(_ path: String, key: String) -> String {
-        path.isEmpty ? line(key) : path + "." + line(key)
+        path.isEmpty ? sanitized(key) : path + "." + sanitized(key)
     }
 
     /// `["a", "b"]` for a text in which commas, semicolons or spaces separate several values; nil for one value.
     static func list(in text: String) -> String? {
         let parts = text.split { $0 == "," || $0 == ";" || $0.isWhitespace }
-        return parts.count > 1 ? "[\(parts.prefix(3).map { self.text(String($0)) }.joined(separator: ", "))]" : nil
+        return parts.count > 1 ? "[\(parts.prefix(3).map { self.quoted(String($0)) }.joined(separator: ", "))]" : nil
     }
 
     /// `a, b or c`.
@@ -49,11 +49,11 @@ enum DiagnosticText {
 
 extension ConfigurationTree.Value {
     /// The value as shown after "got" in an error.
-    var shown: String {
+    var displayText: String {
         switch self {
         case .plain(let text):
-            isEmpty ? "nothing" : text.allSatisfy(\.isPlainlyShown) ? DiagnosticText.line(text) : DiagnosticText.text(text)
-        case .quoted(let text): DiagnosticText.text(text)
+            isEmpty ? "nothing" : text.allSatisfy(\.needsNoQuotes) ? DiagnosticText.sanitized(text) : DiagnosticText.quoted(text)
+        case .quoted(let text): DiagnosticText.quoted(text)
         case .secret: "a secret text"
         case .list(let elements): elements.isEmpty ? "an empty list" : "a list"
         case .mapping(let entries): entries.isEmpty ? "an empty mapping" : "a mapping"
@@ -70,7 +70,7 @@ extension ConfigurationTree.Value {
 
 extension Character {
     /// Numbers, durations and words need no quotes in an error.
-    fileprivate var isPlainlyShown: Bool {
+    fileprivate var needsNoQuotes: Bool {
         isASCII && (isLetter || isNumber || self == "-" || self == "." || self == "_")
     }
 }

@@ -20,7 +20,7 @@ extension ConfigurationValue {
         }
         let bits = literal.bytes.count * 8
         guard parts.count == 2 else { return .network(bytes: literal.bytes, prefix: bits) }
-        guard let prefix = Quantity.natural(parts[1]), (0...bits).contains(prefix) else {
+        guard let prefix = Quantity.unsignedInteger(parts[1]), (0...bits).contains(prefix) else {
             failExpecting(Self.expectedRange, remedy: "the prefix length must be 0 to \(bits)")
             return nil
         }

@@ -2,7 +2,7 @@ import Base
 
 extension Endpoint {
     /// The maximum length in bytes of an address shared between nodes.
-    private static let sharedTextMax = 255
+    private static let maxSharedLength = 255
 
     /// The normalized form, such as `[fd00::7]:8000` for `[FD00:0::7]:8000`.
     package var canonical: Endpoint {
@@ -22,10 +22,10 @@ extension Endpoint {
     /// - Parameter text: `HOST:PORT` or `unix:PATH`.
     /// - Returns: The address in its ``canonical`` form.
     /// - Throws: An error that says how to correct the address.
-    package static func ofBackend(_ text: String) throws(AddressParseError) -> Endpoint {
+    package static func parseBackend(_ text: String) throws(AddressParseError) -> Endpoint {
         let endpoint = try Endpoint(text, for: .connecting).canonical
-        guard endpoint.text.utf8.count <= sharedTextMax else {
-            throw AddressParseError(remedy: "an address has at most \(sharedTextMax) bytes")
+        guard endpoint.text.utf8.count <= maxSharedLength else {
+            throw AddressParseError(remedy: "an address has at most \(maxSharedLength) bytes")
         }
         return endpoint
     }

@@ -10,11 +10,11 @@ extension Endpoint {
     private static let unixPathLimit = 107
 
     init(_ text: String, for use: Purpose) throws(AddressParseError) {
-        if let usual = Self.usual(text, for: use) {
-            self = usual
+        if let ipv4 = Self.parseIPv4(text, for: use) {
+            self = ipv4
         } else if text.hasPrefix("unix:") || text.hasPrefix("/"), !use.allowsUnix {
-            let talkers = use == .asking ? "name servers" : "members"
-            throw AddressParseError(remedy: "\(talkers) talk over the network; write an IP address and a port")
+            let peers = use == .nameServer ? "name servers" : "members"
+            throw AddressParseError(remedy: "\(peers) talk over the network; write an IP address and a port")
         } else if text.hasPrefix("unix:") {
             self = .unix(try Self.unixPath(String(text.dropFirst(5))))
         } else if text.contains("://") {
@@ -47,7 +47,7 @@ extension Endpoint {
     }
 
     /// The fast path for an IPv4 address and port, since lists may have thousands; nil for anything else.
-    private static func usual(_ text: String, for use: Purpose) -> Endpoint? {
+    private static func parseIPv4(_ text: String, for use: Purpose) -> Endpoint? {
         guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")), ScopedAddress(v4: text[..<colon]) != nil,
             let port = try? port(text[colon...].dropFirst(), for: use)
         else { return nil }
@@ -77,7 +77,7 @@ extension Endpoint {
         }
         let rest = text[text.index(after: close)...]
         guard rest.hasPrefix(":") else {
-            throw AddressParseError(remedy: "add a port, such as \(text.prefix(through: close)):\(use.samplePort)")
+            throw AddressParseError(remedy: "add a port, such as \(text.prefix(through: close)):\(use.examplePort)")
         }
         return .ip(String(address), port: try port(rest.dropFirst(), for: use))
     }
@@ -85,10 +85,10 @@ extension Endpoint {
     private static func unbracketed(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count <= 2 else {
-            throw AddressParseError(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(use.samplePort)\"")
+            throw AddressParseError(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(use.examplePort)\"")
         }
         guard parts.count == 2 else {
-            throw AddressParseError(remedy: "a host and a port are needed, such as \(use.sample)")
+            throw AddressParseError(remedy: "a host and a port are needed, such as \(use.example)")
         }
         let host = String(parts[0])
         let port = try port(parts[1], for: use)
@@ -107,7 +107,7 @@ extension Endpoint {
             throw AddressParseError(remedy: "names are not looked up here; write an IP address")
         }
         guard NameSyntax.isDomain(name) else {
-            throw AddressParseError(remedy: "\(DiagnosticText.text(host)) is not a valid host name")
+            throw AddressParseError(remedy: "\(DiagnosticText.quoted(host)) is not a valid host name")
         }
         return .host(host, port: port)
     }
@@ -123,16 +123,16 @@ extension Endpoint {
 
 extension ConfigurationValue {
     func endpoint(for use: Endpoint.Purpose) -> Endpoint? {
-        guard let text = text(expecting: use.form) else { return nil }
+        guard let text = text(expecting: use.expectedFormat) else { return nil }
         do throws(AddressParseError) {
             let endpoint = try Endpoint(text, for: use)
-            if case .unix = endpoint { refuseInPart() }
-            if case .unix(let path) = endpoint, let sharedPart {
-                return hostPath(path, in: sharedPart).map(Endpoint.unix)
+            if case .unix = endpoint { rejectInFragment() }
+            if case .unix(let path) = endpoint, let sharedFragment {
+                return hostPath(path, in: sharedFragment).map(Endpoint.unix)
             }
             return endpoint
         } catch {
-            failExpecting(use.form, remedy: error.remedy)
+            failExpecting(use.expectedFormat, remedy: error.remedy)
             return nil
         }
     }

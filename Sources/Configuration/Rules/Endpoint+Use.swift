@@ -11,7 +11,7 @@ extension Endpoint {
         /// A seed address: an IP address or host name with a nonzero port.
         case joining
         /// An IP address with a port.
-        case asking
+        case nameServer
     }
 }
 
@@ -25,33 +25,33 @@ extension Endpoint.Purpose {
     var allowsUnix: Bool { self == .listening || self == .connecting }
 
     /// A valid address for error messages.
-    var sample: String {
+    var example: String {
         switch self {
         case .listening: "0.0.0.0:8080"
         case .connecting: "10.0.1.10:8000"
         case .gossip: "0.0.0.0:7946"
         case .advertising, .joining: "10.0.0.5:7946"
-        case .asking: "10.0.0.2:53"
+        case .nameServer: "10.0.0.2:53"
         }
     }
 
-    var samplePort: Int {
+    var examplePort: Int {
         switch self {
         case .listening: 8080
         case .connecting: 8000
         case .gossip, .advertising, .joining: 7946
-        case .asking: 53
+        case .nameServer: 53
         }
     }
 
     /// The expected format, for error messages.
-    var form: String {
+    var expectedFormat: String {
         switch self {
         case .listening: "an IP address with a port, or unix:PATH"
         case .connecting: "HOST:PORT or unix:PATH"
         case .gossip, .advertising: "an IP address with a port"
         case .joining: "HOST:PORT"
-        case .asking: "the IP address of a name server, with or without a port"
+        case .nameServer: "the IP address of a name server, with or without a port"
         }
     }
 }

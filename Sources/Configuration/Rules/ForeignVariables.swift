@@ -17,7 +17,7 @@ enum VariableSynonyms {
     /// Returns the foreign variables in a string, each with its Apus name.
     ///
     /// `hasGroups` says whether `$1` can be a capture group; otherwise it may be a price.
-    static func found(in text: String, hasGroups: Bool) -> [(written: String, name: String)] {
+    static func find(in text: String, hasGroups: Bool) -> [(written: String, name: String)] {
         // Return early, since the regexes below are compiled on every call.
         guard text.contains("%[") || text.replacing("${", with: "").contains("$") else { return [] }
         let dollars = text.matches(of: #/\$([A-Za-z0-9_]+)/#).compactMap { match -> (String, String)? in

@@ -7,7 +7,7 @@ package enum NameSyntax {
     }
 
     /// Replaces invalid name characters with `-`; the first character may still be invalid.
-    static func nameLike(_ text: String, length: Int) -> String {
+    static func sanitizedName(_ text: String, length: Int) -> String {
         String(
             text.unicodeScalars.prefix(length).map { scalar in
                 isAlphanumeric(scalar) || "._-".unicodeScalars.contains(scalar) ? Character(scalar) : "-"

@@ -3,7 +3,7 @@ package enum PatternConversion {
     /// Suggests a replacement for a path with `*`, which Apus takes literally; nil if it has none.
     static func remedy(forPath path: String) -> String? {
         guard path.contains("*") else { return nil }
-        if path.contains(".*") || path.contains("(") { return "path_regex: \(DiagnosticText.text(path))" }
+        if path.contains(".*") || path.contains("(") { return "path_regex: \(DiagnosticText.quoted(path))" }
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
         if let last = parts.last, !last.isEmpty, last.allSatisfy({ $0 == "*" }),
             !parts.dropLast().joined().contains("*")
@@ -11,41 +11,41 @@ package enum PatternConversion {
             let prefix = parts.dropLast().joined(separator: "/")
             return "path_prefix: \(prefix.isEmpty ? "/" : prefix)"
         }
-        return "path_regex: \(DiagnosticText.text(expression(for: path, anything: "[^/]*")))"
+        return "path_regex: \(DiagnosticText.quoted(regex(for: path, wildcard: "[^/]*")))"
     }
 
     /// The regex for a value whose `*` looks like a wildcard; otherwise nil.
     ///
     /// `*`, `*/*` and `text/*` are real header values.
-    static func expression(forValue value: String) -> String? {
+    static func regex(forValue value: String) -> String? {
         let isMediaRange =
             value.hasSuffix("/*") && !value.hasPrefix("/") && !value.dropLast(2).dropFirst().contains("*")
         guard value.hasPrefix("*") || value.hasSuffix("*"), value != "*", !isMediaRange else { return nil }
-        return value.contains(".*") ? value : expression(for: value, anything: ".*")
+        return value.contains(".*") ? value : regex(for: value, wildcard: ".*")
     }
 
-    private static func expression(for text: String, anything: String) -> String {
+    private static func regex(for text: String, wildcard: String) -> String {
         var expression = ""
         for scalar in text.unicodeScalars {
             switch scalar {
-            case "*": if !expression.hasSuffix(anything) { expression += anything }
+            case "*": if !expression.hasSuffix(wildcard) { expression += wildcard }
             case _ where "\\.+?()[]{}|^$".unicodeScalars.contains(scalar): expression += "\\\(scalar)"
             default: expression.unicodeScalars.append(scalar)
             }
         }
         // A trailing `*` in a path also covers all further segments.
-        guard text.hasSuffix("*"), anything != ".*" else { return expression }
-        return String(expression.dropLast(anything.count)) + ".*"
+        guard text.hasSuffix("*"), wildcard != ".*" else { return expression }
+        return String(expression.dropLast(wildcard.count)) + ".*"
     }
 
     /// Converts a search regex with `^` or `$` to a full-match regex; nil if it has no anchor.
-    static func wholeForm(of expression: String) -> String? {
-        let (whole, isAnchored) = whole(expression)
+    static func fullMatchForm(of expression: String) -> String? {
+        let (whole, isAnchored) = fullMatchRegex(expression)
         return isAnchored ? whole : nil
     }
 
     /// Converts a search regex to a full-match regex, and reports whether it had a `^` or `$` anchor.
-    package static func whole(_ expression: String) -> (expression: String, wasAnchored: Bool) {
+    package static func fullMatchRegex(_ expression: String) -> (expression: String, wasAnchored: Bool) {
         guard hasSimpleSyntax(expression) else {
             // `\E` ends an open `\Q`, and has no effect otherwise.
             return (".*?(?:\(expression)\\E).*", false)

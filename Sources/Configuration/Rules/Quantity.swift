@@ -2,12 +2,12 @@
 enum Quantity {
     /// A decimal number without sign `+`, leading zeros, underscores and the like.
     static func integer(_ text: String) -> Int? {
-        guard text.hasPrefix("-") else { return natural(text) }
-        return natural(String(text.dropFirst())).map { -$0 }
+        guard text.hasPrefix("-") else { return unsignedInteger(text) }
+        return unsignedInteger(String(text.dropFirst())).map { -$0 }
     }
 
     /// An unsigned decimal number, for parts of a value where `-0` must be invalid.
-    static func natural(_ text: String) -> Int? {
+    static func unsignedInteger(_ text: String) -> Int? {
         isDigits(text[...]) && (text == "0" || text.first != "0") ? Int(text) : nil
     }
 
@@ -20,7 +20,7 @@ enum Quantity {
         var sum = 0
         var smallest = Int.max
         repeat {
-            let (number, name, after) = part(of: rest)
+            let (number, name, after) = splitNumberAndUnit(of: rest)
             guard let number, let unit = durationUnits.first(where: { $0.names.contains(name) })?.milliseconds,
                 unit < smallest, let value = product(number, unit)
             else { return nil }
@@ -36,7 +36,7 @@ enum Quantity {
     /// `KB` and `MB` are rejected because they are ambiguous.
     static func size(_ text: String) -> Int? {
         if text == "0" { return 0 }
-        let (number, name, after) = part(of: text[...])
+        let (number, name, after) = splitNumberAndUnit(of: text[...])
         let lower = name.lowercased()
         let unit = units.first { unit in
             let known = unit.name.lowercased()
@@ -74,7 +74,7 @@ enum Quantity {
     static func sizeRemedy(_ value: ConfigurationTree.Value) -> String? {
         guard let text = value.scalar else { return nil }
         if integer(text) != nil { return "add a unit, such as \(text)B" }
-        let (number, name, _) = part(of: text[...])
+        let (number, name, _) = splitNumberAndUnit(of: text[...])
         let meant = units.first { base($0.name) == base(name) }
         guard let number, let meant else { return nil }
         return "write \(number)\(meant.name)"
@@ -97,7 +97,7 @@ enum Quantity {
     }
 
     /// Splits off a leading number and unit, which may be separated by spaces.
-    private static func part(of text: Substring) -> (number: Int?, unit: String, rest: Substring) {
+    private static func splitNumberAndUnit(of text: Substring) -> (number: Int?, unit: String, rest: Substring) {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         let unit = text[digits.endIndex...].drop { $0 == " " }
         let name = unit.prefix { $0.isASCII && $0.isLetter }

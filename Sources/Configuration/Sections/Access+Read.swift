@@ -5,12 +5,12 @@ struct AccessSettings: Sendable, Equatable {
     static let names = authentication + ["cors", "request_id"]
 
     private(set) var authentication: Route.AuthenticationMethod?
-    private(set) var crossOrigin: Route.CORS?
-    private var namesRequests = false
+    private(set) var cors: Route.CORS?
+    private var addsRequestID = false
 
     init() {}
 
-    var isOpenID: Bool { if case .openID = authentication { true } else { false } }
+    var isOIDC: Bool { if case .oidc = authentication { true } else { false } }
 
     /// Reads a section; what it does not set is taken from `outer`.
     init(_ section: Section, pools: PoolNames, within outer: AccessSettings = AccessSettings()) {
@@ -19,38 +19,38 @@ struct AccessSettings: Sendable, Equatable {
         if given.count > 1, given != ["openid", "jwt"] {
             section.field.fail("\(given.joined(separator: " and ")) exclude each other; keep one")
         }
-        if outer.authentication != nil { for key in given { section.field(key)?.refuseInPart() } }
+        if outer.authentication != nil { for key in given { section.field(key)?.rejectInFragment() } }
         if let key = given.first, let field = section.field(key) {
             let hidden = outer.authentication?.identityHeaders ?? []
             let open = hidden.isEmpty ? nil : Route.AuthenticationMethod.open(hiding: hidden)
             authentication = field.isOff ? open : Self.read(field, key, pools: pools, within: outer.authentication)
         }
         // `jwt: off` must not also disable the inherited OIDC login.
-        if given == ["jwt"], section.field("jwt")?.isOff == true, case .openID(var signIn) = outer.authentication {
-            signIn.tokens = nil
-            authentication = .openID(signIn)
+        if given == ["jwt"], section.field("jwt")?.isOff == true, case .oidc(var oidc) = outer.authentication {
+            oidc.jwt = nil
+            authentication = .oidc(oidc)
         }
         if given == ["openid", "jwt"], let field = section.field("jwt") {
             let tokens = field.isOff ? nil : Route.JWTAuth.read(field)
-            if case .openID(var signIn) = authentication {
-                signIn.tokens = tokens
-                authentication = .openID(signIn)
+            if case .oidc(var oidc) = authentication {
+                oidc.jwt = tokens
+                authentication = .oidc(oidc)
             } else if let tokens {
                 authentication = .token(tokens)
             }
         }
-        if let field = section.field("cors") { crossOrigin = field.isOff ? nil : Route.CORS.read(field) }
-        namesRequests = section.read("request_id", default: namesRequests) { $0.boolean() }
+        if let field = section.field("cors") { cors = field.isOff ? nil : Route.CORS.read(field) }
+        addsRequestID = section.read("request_id", default: addsRequestID) { $0.boolean() }
     }
 
     private static func read(_ field: ConfigurationValue, _ key: String, pools: PoolNames, within outer: Route.AuthenticationMethod?)
         -> Route.AuthenticationMethod?
     {
-        let signIn: Route.OIDC? = if case .openID(let signIn) = outer { signIn } else { nil }
+        let oidc: Route.OIDC? = if case .oidc(let oidc) = outer { oidc } else { nil }
         return switch key {
-        case "openid": Route.OIDC.read(field, within: signIn).map(Route.AuthenticationMethod.openID)
-        case "basic_auth": Route.BasicAuth.read(field).map(Route.AuthenticationMethod.password)
-        case "forward_auth": Route.ForwardAuth.read(field, pools: pools).map(Route.AuthenticationMethod.service)
+        case "openid": Route.OIDC.read(field, within: oidc).map(Route.AuthenticationMethod.oidc)
+        case "basic_auth": Route.BasicAuth.read(field).map(Route.AuthenticationMethod.basicAuth)
+        case "forward_auth": Route.ForwardAuth.read(field, pools: pools).map(Route.AuthenticationMethod.forwardAuth)
         default: Route.JWTAuth.read(field).map(Route.AuthenticationMethod.token)
         }
     }
@@ -70,11 +70,11 @@ struct AccessSettings: Sendable, Equatable {
 
     func applied(to route: Route) -> Route {
         var route = route
-        route.crossOrigin = crossOrigin
+        route.cors = cors
         if case .redirect = route.target {} else { route.authentication = authentication }
-        if namesRequests {
-            route.requestHeaders.nameRequest()
-            route.responseHeaders.nameRequest()
+        if addsRequestID {
+            route.requestHeaders.addRequestID()
+            route.responseHeaders.addRequestID()
         }
         return route
     }
@@ -84,7 +84,7 @@ extension Route.HeaderChanges {
     private static let requestID = "x-request-id"
 
     /// Sets `X-Request-ID`, unless the route changes that header itself.
-    fileprivate mutating func nameRequest() {
+    fileprivate mutating func addRequestID() {
         let names = (set + add).map { $0.name.lowercased() } + remove
         if !names.contains(Self.requestID) {
             set.append(Route.HeaderLine(name: Self.requestID, value: "${request_id}"))
@@ -94,15 +94,15 @@ extension Route.HeaderChanges {
 
 extension Listener {
     /// Warns if passwords or tokens arrive without TLS.
-    func checkSecrecy(_ section: Section) {
-        let needsSecrecy = routes.contains { route in
+    func warnOfPlaintextCredentials(_ section: Section) {
+        let receivesCredentials = routes.contains { route in
             switch route.authentication {
-            case .password, .token, .openID: true
-            case .service, .open, nil: false
+            case .basicAuth, .token, .oidc: true
+            case .forwardAuth, .open, nil: false
             }
         }
         // A trusted proxy in front may have terminated TLS, which the configuration does not reveal.
-        guard needsSecrecy, tls == nil, trustedProxies.isEmpty, acceptProxy.isEmpty, address?.isOfThisHost != true
+        guard receivesCredentials, tls == nil, trustedProxies.isEmpty, acceptProxy.isEmpty, address?.isLocalOnly != true
         else {
             return
         }

@@ -13,21 +13,21 @@ struct AddressConflictChecker {
             case socket(String)
         }
 
-        private let spot: Identifier
+        private let identifier: Identifier
         private let transport: Transport
 
         /// Nil for a port that the kernel chooses.
         init?(_ endpoint: Endpoint, _ transport: Transport) {
             switch endpoint {
             case .ip(_, port: 0): return nil
-            case .ip(_, let port), .host(_, let port): self.spot = .port(port)
-            case .unix(let path): self.spot = .path(path)
+            case .ip(_, let port), .host(_, let port): self.identifier = .port(port)
+            case .unix(let path): self.identifier = .path(path)
             }
             self.transport = transport
         }
 
         init(socket: String, _ transport: Transport) {
-            self.spot = .socket(socket)
+            self.identifier = .socket(socket)
             self.transport = transport
         }
     }
@@ -49,7 +49,7 @@ struct AddressConflictChecker {
             self = isWildcard ? (address.isIPv6 ? .all : .allIPv4) : .one(address)
         }
 
-        func meets(_ other: Self) -> Bool {
+        func overlaps(_ other: Self) -> Bool {
             switch (self, other) {
             case (.all, _), (_, .all), (.allIPv4, .allIPv4): true
             case (.allIPv4, .one(let address)), (.one(let address), .allIPv4): !address.isIPv6
@@ -60,8 +60,8 @@ struct AddressConflictChecker {
 
     private struct Claim {
         var owner: String
-        var places: [Resource]
-        var reach: BindScope
+        var resources: [Resource]
+        var scope: BindScope
         /// The configured value; nil for a default address.
         var field: ConfigurationValue?
         /// Whether it is used only where systemd passes no socket, so that it conflicts only with the very same address.
@@ -71,9 +71,9 @@ struct AddressConflictChecker {
         /// The advice shown on a conflict.
         var remedy = "choose another address or port"
 
-        func meets(_ other: Self) -> Bool {
+        func overlaps(_ other: Self) -> Bool {
             let isNarrow = self.isFallback || other.isFallback || self.isShared && other.isShared
-            return isNarrow ? self.reach == other.reach : self.reach.meets(other.reach)
+            return isNarrow ? self.scope == other.scope : self.scope.overlaps(other.scope)
         }
     }
 
@@ -84,7 +84,7 @@ struct AddressConflictChecker {
         _ section: Section,
         listeners: [(listener: Listener, field: ConfigurationValue)],
         health: Configuration.Health?,
-        operators: [(endpoint: Endpoint, field: ConfigurationValue)],
+        adminAddresses: [(endpoint: Endpoint, field: ConfigurationValue)],
         cluster: Endpoint?
     ) {
         if section.field("admin") == nil { self.add(defaultOf: "admin.address", Configuration.adminDefault, [.tcp]) }
@@ -101,9 +101,9 @@ struct AddressConflictChecker {
         }
         self.add(health?.socket, .tcp, of: section.field("health"))
         self.add(health?.address, [.tcp], of: section.field("health"), isFallback: health?.socket != nil)
-        for (endpoint, field) in operators {
-            let places = [Resource(endpoint, .tcp)].compactMap { $0 }
-            self.claims.append(Claim(owner: field.path, places: places, reach: BindScope(endpoint), field: field))
+        for (endpoint, field) in adminAddresses {
+            let resources = [Resource(endpoint, .tcp)].compactMap { $0 }
+            self.claims.append(Claim(owner: field.path, resources: resources, scope: BindScope(endpoint), field: field))
         }
         // Gossip takes the port for UDP and for TCP.
         self.add(cluster, [.tcp, .udp], of: section.field("cluster"))
@@ -113,11 +113,11 @@ struct AddressConflictChecker {
     func check() {
         var taken: [Resource: [Claim]] = [:]
         for claim in self.claims {
-            let rival = claim.places.lazy.compactMap { taken[$0]?.first { $0.meets(claim) } }.first
-            if let rival, let field = claim.field {
-                field.fail("\(field.value.shown) is taken by \(rival.owner); \(claim.remedy)")
+            let conflict = claim.resources.lazy.compactMap { taken[$0]?.first { $0.overlaps(claim) } }.first
+            if let conflict, let field = claim.field {
+                field.fail("\(field.value.displayText) is taken by \(conflict.owner); \(claim.remedy)")
             } else {
-                for place in claim.places { taken[place, default: []].append(claim) }
+                for resource in claim.resources { taken[resource, default: []].append(claim) }
             }
         }
     }
@@ -139,8 +139,8 @@ struct AddressConflictChecker {
     }
 
     private mutating func add(defaultOf path: String, _ endpoint: Endpoint, _ transports: [Transport]) {
-        let places = transports.compactMap { Resource(endpoint, $0) }
-        self.claims.append(Claim(owner: "the default of \(path)", places: places, reach: BindScope(endpoint)))
+        let resources = transports.compactMap { Resource(endpoint, $0) }
+        self.claims.append(Claim(owner: "the default of \(path)", resources: resources, scope: BindScope(endpoint)))
     }
 
     private mutating func add(
@@ -151,8 +151,8 @@ struct AddressConflictChecker {
         isShared: Bool = false
     ) {
         guard let endpoint, let written = Self.written("address", of: field) else { return }
-        let places = transports.compactMap { Resource(endpoint, $0) }
-        var claim = Claim(owner: written.path, places: places, reach: BindScope(endpoint), field: written)
+        let resources = transports.compactMap { Resource(endpoint, $0) }
+        var claim = Claim(owner: written.path, resources: resources, scope: BindScope(endpoint), field: written)
         (claim.isFallback, claim.isShared) = (isFallback, isShared)
         self.claims.append(claim)
     }
@@ -162,8 +162,8 @@ struct AddressConflictChecker {
         self.claims.append(
             Claim(
                 owner: written.path,
-                places: [Resource(socket: socket, transport)],
-                reach: .all,
+                resources: [Resource(socket: socket, transport)],
+                scope: .all,
                 field: written,
                 remedy: "each needs a socket unit of its own, with another FileDescriptorName="
             )

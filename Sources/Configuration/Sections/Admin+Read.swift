@@ -22,7 +22,7 @@ struct AdminSection {
         access.hosts = section.field("hosts")?.list(of: "host names", limit: Self.hostLimit).compactMap(Self.host) ?? []
         access.tokenFile = section.readOptional("token_file") { field in
             guard let path = field.absolutePath(of: "a file") else { return nil }
-            field.report.expect(file: .adminTokens(path), at: field)
+            field.report.deferCheck(file: .adminTokens(path), at: field)
             return path
         }
         access.commands = section.read("commands", default: .all) { field in
@@ -58,7 +58,7 @@ struct AdminSection {
             )
         }
         guard section.field("token_file") == nil, access.commands == .all else { return }
-        for (endpoint, field) in addresses where !endpoint.isOfThisHost {
+        for (endpoint, field) in addresses where !endpoint.isLocalOnly {
             field.warn(
                 "anyone who can reach \(endpoint.text) may drain backends; set token_file to require a token, or "
                     + "commands: socket to reject commands over TCP"

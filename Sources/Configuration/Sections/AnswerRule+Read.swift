@@ -2,7 +2,7 @@ extension ResponseSettings.ResponseRule {
     /// The maximum number of rules per listener or route.
     private static let limit = 64
     /// The maximum number of header conditions or replacements per rule.
-    private static let fieldLimit = 64
+    private static let headerLimit = 64
 
     static func read(_ field: ConfigurationValue) -> [Self]? {
         field.list(of: "response rules", limit: self.limit).compactMap(readOne)
@@ -15,7 +15,7 @@ extension ResponseSettings.ResponseRule {
         if let match = section.field("match").flatMap({ Section($0, keys: ["status", "headers"]) }) {
             rule.statuses =
                 match.field("status")?.list(of: "statuses such as 404 or 5xx", limit: 500).compactMap(readStatus) ?? []
-            rule.fields = match.field("headers").map(readConditions) ?? []
+            rule.headerConditions = match.field("headers").map(readConditions) ?? []
         }
         rule.headers = section.read("headers", default: rule.headers) { Route.HeaderChanges.read($0, for: .response) }
         rule.replacements = section.field("replace").map(readReplacements) ?? []
@@ -48,7 +48,7 @@ extension ResponseSettings.ResponseRule {
     }
 
     private static func readConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
-        field.named("header names and values", limit: self.fieldLimit).compactMap { entry in
+        field.namedEntries("header names and values", limit: self.headerLimit).compactMap { entry in
             guard NameSyntax.isToken(entry.name) else {
                 entry.failName("not a valid header name; use letters, digits and -")
                 return nil
@@ -58,13 +58,13 @@ extension ResponseSettings.ResponseRule {
     }
 
     private static func readReplacements(_ field: ConfigurationValue) -> [Replacement] {
-        field.named("header names, each with the keys regex and with", limit: self.fieldLimit).compactMap { entry in
-            if let fault = HeaderContext.response.fault(of: entry.name) {
-                entry.failName(fault)
+        field.namedEntries("header names, each with the keys regex and with", limit: self.headerLimit).compactMap { entry in
+            if let problem = HeaderContext.response.validationError(of: entry.name) {
+                entry.failName(problem)
                 return nil
             }
             guard let section = Section(entry.field, keys: ["regex", "with"]),
-                let regex = section.required("regex", "what the whole value must match")?.expression(),
+                let regex = section.required("regex", "what the whole value must match")?.regex(),
                 let text = section.required("with", "the new value")?.text(expecting: "a value")
             else { return nil }
             guard NameSyntax.isPrintable(text) else {

@@ -4,8 +4,8 @@ extension ResponseSettings {
 
     static func read(_ section: Section) -> Self {
         Self(
-            pages: section.read("error_pages", default: [], ErrorPage.read),
-            intercepted: section.readOptional("intercept_errors", readStatuses),
+            errorPages: section.read("error_pages", default: [], ErrorPage.read),
+            interceptedStatuses: section.readOptional("intercept_errors", readStatuses),
             compression: section.readOptional("compression", Compression.read),
             rewriteBack: section.readOptional("rewrite_back", ReverseRewrite.read),
             rules: section.readOptional("response_rules", ResponseRule.read)
@@ -39,7 +39,7 @@ extension ResponseSettings.ErrorPage {
 
     /// Parses `error_pages`; an exact status takes precedence over a class.
     static func read(_ field: ConfigurationValue) -> [Self]? {
-        let pages = field.named("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
+        let pages = field.namedEntries("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
             guard let statuses = ResponseSettings.statuses(entry.name) else {
                 entry.failName("error pages need a status 400 to 599, 4xx or 5xx")
                 return []
@@ -52,7 +52,7 @@ extension ResponseSettings.ErrorPage {
                     return nil
                 }
                 if !seen.insert(format).inserted { file.fail("is the second .\(format.rawValue) file for this status; keep one") }
-                file.report.expect(file: .page(path), at: file)
+                file.report.deferCheck(file: .errorPage(path), at: file)
                 return Self(statuses: statuses, format: format, path: path)
             }
         }
@@ -75,8 +75,8 @@ extension ResponseSettings.Compression {
 
     static func read(_ field: ConfigurationValue) -> Self? {
         var compression = Self()
-        if let isOn = field.value.truth {
-            compression.isOn = isOn
+        if let isOn = field.value.boolValue {
+            compression.isEnabled = isOn
             return compression
         }
         guard let section = Section(field, keys: ["encodings", "types", "min_size", "level"]) else { return nil }
@@ -89,7 +89,7 @@ extension ResponseSettings.Compression {
         if let list = section.field("types") {
             compression.types = list.list(of: "media types such as text/*", limit: typeLimit).compactMap(readType)
         }
-        compression.sizeMin = section.read("min_size", default: compression.sizeMin) { $0.size(in: 0...1 << 30) }
+        compression.minSize = section.read("min_size", default: compression.minSize) { $0.size(in: 0...1 << 30) }
         compression.level = section.read("level", default: compression.level) { $0.integer(in: 1...9) }
         return compression
     }
@@ -111,7 +111,7 @@ extension ResponseSettings.ReverseRewrite {
     private static let replacementLimit = 64
 
     static func read(_ field: ConfigurationValue) -> Self? {
-        if let isOn = field.value.truth { return Self(scope: isOn ? .all : .nothing) }
+        if let isOn = field.value.boolValue { return Self(scope: isOn ? .all : .nothing) }
         let keys = ["locations", "cookie_paths", "cookie_domains"]
         guard let section = Section(field, keys: keys) else { return nil }
         var back = Self()
@@ -122,7 +122,7 @@ extension ResponseSettings.ReverseRewrite {
     }
 
     private static func readReplacements(_ field: ConfigurationValue) -> [ResponseSettings.Replacement]? {
-        let entries = field.named("backend values and their replacements", limit: replacementLimit)
+        let entries = field.namedEntries("backend values and their replacements", limit: replacementLimit)
         return entries.compactMap { entry in
             guard let text = entry.field.text(expecting: "a replacement") else { return nil }
             guard !entry.name.isEmpty, NameSyntax.isVisibleASCII(entry.name), text.isEmpty || NameSyntax.isVisibleASCII(text),
@@ -138,9 +138,9 @@ extension ResponseSettings.ReverseRewrite {
 
 extension Route {
     /// Parses the route's response settings, and reports those that have no effect with its target.
-    mutating func readAnswers(_ section: Section) {
-        self.answers = ResponseSettings.read(section)
-        guard let own = ownAnswer else { return }
+    mutating func readResponseSettings(_ section: Section) {
+        self.responseSettings = ResponseSettings.read(section)
+        guard let own = localResponseKey else { return }
         let useful =
             (own == "redirect" ? [] : ["error_pages"]) + (self.files == nil ? [] : ["response_rules", "compression"])
         for key in ResponseSettings.keys where !useful.contains(key) {

@@ -13,12 +13,12 @@ extension Route.BasicAuth {
         }
         guard let section = Section(field, keys: ["users_file", "users", "realm", "user_header"]) else { return nil }
         passwords.file = section.readOptional("users_file", readFile)
-        for entry in section.field("users")?.named("user names and password hashes", limit: userLimit) ?? [] {
+        for entry in section.field("users")?.namedEntries("user names and password hashes", limit: userLimit) ?? [] {
             if entry.name.isEmpty || entry.name.contains(":") || !NameSyntax.isPrintable(entry.name) {
                 entry.failName("a user name cannot contain colons or control characters; choose another name")
             }
-            guard let hash = entry.field.hiddenText(expecting: "a password hash") else { continue }
-            field.report.expect(file: .passwordHash(hash), at: entry.field)
+            guard let hash = entry.field.secretText(expecting: "a password hash") else { continue }
+            field.report.deferCheck(file: .passwordHash(hash), at: entry.field)
             passwords.users[entry.name] = hash
         }
         if (section.field("users_file") == nil) == (section.field("users") == nil) {
@@ -31,13 +31,13 @@ extension Route.BasicAuth {
             }
             return text
         }
-        passwords.userHeader = section.readOptional("user_header") { $0.requestFieldName() }
+        passwords.userHeader = section.readOptional("user_header") { $0.requestHeaderName() }
         return passwords
     }
 
     private static func readFile(_ field: ConfigurationValue) -> String? {
         guard let path = field.absolutePath(of: "an htpasswd file") else { return nil }
-        field.report.expect(file: .users(path), at: field)
+        field.report.deferCheck(file: .users(path), at: field)
         return path
     }
 }
@@ -50,14 +50,14 @@ extension Route.ForwardAuth {
         let keys = ["pool", "path", "host", "send_headers", "copy_headers", "login_url", "login_for", "return_to"]
         guard let section = Section(field, keys: keys) else { return nil }
         let path = section.read("path", default: "/") { field in
-            field.address(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
+            field.urlReference(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
         }
         func names(_ key: String) -> [String]? {
-            section.field(key)?.list(of: "header names", limit: headerLimit).compactMap { $0.requestFieldName() }
+            section.field(key)?.list(of: "header names", limit: headerLimit).compactMap { $0.requestHeaderName() }
         }
         let copied = names("copy_headers") ?? []
-        let signIn = section.readOptional("login_url") { field in
-            field.address(expecting: "a URL or a path such as /oauth2/sign_in") { text in
+        let loginURL = section.readOptional("login_url") { field in
+            field.urlReference(expecting: "a URL or a path such as /oauth2/sign_in") { text in
                 ["/", "http://", "https://"].contains { text.hasPrefix($0) }
             }
         }
@@ -67,21 +67,21 @@ extension Route.ForwardAuth {
             if host?.contains("${") == true { field.fail("the auth service's host is fixed; remove ${}") }
             return host
         }
-        let readers = section.readOptional("login_for") { field in
+        let audience = section.readOptional("login_for") { field in
             field.choice(of: LoginAudience.allCases.map(\.rawValue)).flatMap(LoginAudience.init)
         }
-        let way = section.readOptional("return_to") { field in
+        let returnTarget = section.readOptional("return_to") { field in
             field.choice(of: ReturnTarget.allCases.map(\.rawValue)).flatMap(ReturnTarget.init)
         }
-        if signIn == nil { section.field("return_to")?.fail("has no effect without login_url; remove it") }
+        if loginURL == nil { section.field("return_to")?.fail("has no effect without login_url; remove it") }
         guard let pool = section.required("pool", "the pool of the auth service").flatMap(pools.index) else {
             return nil
         }
-        var service = Self(pool: pool, path: path, copiedHeaders: copied, signIn: signIn)
+        var service = Self(pool: pool, path: path, copiedHeaders: copied, loginURL: loginURL)
         service.host = host
         service.sentHeaders = sent
-        service.signInFor = readers ?? service.signInFor
-        service.returnsTo = way
+        service.loginFor = audience ?? service.loginFor
+        service.returnTarget = returnTarget
         return service
     }
 }
@@ -96,9 +96,9 @@ extension Route.JWTAuth {
         func texts(_ key: String, _ what: String) -> [String] {
             section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.text() } ?? []
         }
-        let place = readKeys(section)
+        let keyLocation = readKeys(section)
         let tokens = Self(
-            keys: place ?? .file(""),
+            keys: keyLocation ?? .file(""),
             issuers: texts("issuer", "issuers"),
             audiences: texts("audience", "audiences"),
             leeway: section.read("leeway", default: .seconds(60)) { $0.duration(in: .zero ... .seconds(3_600)) },
@@ -121,13 +121,13 @@ extension Route.JWTAuth {
             },
             claimHeaders: section.field("claim_headers")?.claimHeaders() ?? []
         )
-        return place == nil ? nil : tokens
+        return keyLocation == nil ? nil : tokens
     }
 
     private static func readKeys(_ section: Section) -> Route.JWKSLocation? {
         if let url = section.field("jwks_url") {
             section.field("jwks_file")?.fail("jwks_file and jwks_url exclude each other; keep one")
-            let text = url.address(expecting: "a URL such as https://login.example.com/jwks.json") { text in
+            let text = url.urlReference(expecting: "a URL such as https://login.example.com/jwks.json") { text in
                 ["http://", "https://"].contains { text.hasPrefix($0) }
             }
             if text?.hasPrefix("http://") == true {
@@ -139,7 +139,7 @@ extension Route.JWTAuth {
         guard let file = section.required("jwks_file", purpose), let path = file.absolutePath(of: "a JWK Set") else {
             return nil
         }
-        file.report.expect(file: .tokenKeys(path), at: file)
+        file.report.deferCheck(file: .jwks(path), at: file)
         return .file(path)
     }
 }
@@ -147,9 +147,9 @@ extension Route.JWTAuth {
 extension ConfigurationValue {
     /// Parses a mapping of backend header names to claim names.
     func claimHeaders() -> [Route.HeaderLine] {
-        named("header names and claims", limit: 64).compactMap { entry in
-            if let fault = HeaderContext.request.fault(of: entry.name) {
-                entry.failName(fault)
+        namedEntries("header names and claims", limit: 64).compactMap { entry in
+            if let problem = HeaderContext.request.validationError(of: entry.name) {
+                entry.failName(problem)
                 return nil
             }
             return entry.field.text(expecting: "the name of a claim, such as sub").map {
@@ -159,19 +159,19 @@ extension ConfigurationValue {
     }
 
     /// Parses the name of a request header that may be changed.
-    fileprivate func requestFieldName() -> String? {
+    fileprivate func requestHeaderName() -> String? {
         guard let name = text(expecting: "a header name") else { return nil }
-        if let fault = HeaderContext.request.fault(of: name) {
-            fail(fault)
+        if let problem = HeaderContext.request.validationError(of: name) {
+            fail(problem)
             return nil
         }
         return name
     }
 
     /// Parses a URL or path without spaces or a fragment.
-    fileprivate func address(expecting expected: String, where isWanted: (String) -> Bool) -> String? {
+    fileprivate func urlReference(expecting expected: String, where isValid: (String) -> Bool) -> String? {
         guard let text = text(expecting: expected) else { return nil }
-        guard isWanted(text), !text.hasPrefix("//"), NameSyntax.isVisibleASCII(text), !text.contains("#") else {
+        guard isValid(text), !text.hasPrefix("//"), NameSyntax.isVisibleASCII(text), !text.contains("#") else {
             failExpecting(expected)
             return nil
         }

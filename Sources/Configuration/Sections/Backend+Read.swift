@@ -48,8 +48,8 @@ extension BackendListEntry {
 
     /// `true` is the first tier of backups.
     private static func readBackup(_ field: ConfigurationValue) -> Int? {
-        if let truth = field.value.truth { return truth ? 1 : 0 }
-        let range = 1...Pool.Backend.backupMax
+        if let truth = field.value.boolValue { return truth ? 1 : 0 }
+        let range = 1...Pool.Backend.maxBackupLevel
         if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number }
         field.failExpecting("true, false or \(range.lowerBound) to \(range.upperBound)")
         return nil

@@ -32,13 +32,13 @@ extension Pool {
                 if let other = addresses[identity] {
                     field.fail("\(other) has the same address; remove one, or add their weights")
                 } else if let other = names[backend.name] {
-                    field.fail("\(other) has the same name \(DiagnosticText.text(backend.name)); give each a unique name")
+                    field.fail("\(other) has the same name \(DiagnosticText.quoted(backend.name)); give each a unique name")
                 }
                 addresses[identity] = addresses[identity] ?? field.path
                 names[backend.name] = names[backend.name] ?? field.path
             }
         }
-        nameRemoteLists()
+        disambiguateRemoteListNames()
         if !backends.isEmpty, backends.count == fields.count, backends.allSatisfy({ $0.weight == 0 }) {
             list.fail("all weights are 0, so that no backend would serve; give one a weight of 1 to 256")
         }
@@ -64,9 +64,9 @@ enum BackendEntry {
         guard let section = Section(field, keys: keys) else { return nil }
         let remote = Pool.RemoteList.read(section)
         guard isSource(field) else { return BackendListEntry.read(section).map { .backend($0.backend(.template)) } }
-        let places = (["address"] + sourceKeys).filter { section.field($0) != nil }
-        guard places.count == 1 else {
-            field.fail("has \(places.joined(separator: " and ")); use a separate entry for each")
+        let givenKeys = (["address"] + sourceKeys).filter { section.field($0) != nil }
+        guard givenKeys.count == 1 else {
+            field.fail("has \(givenKeys.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
         section.field("name")?.fail("a list names its own backends; remove it")
@@ -93,12 +93,12 @@ enum BackendEntry {
             return nil
         }
         // The dot at the end makes the name absolute, so that no search domain is appended.
-        return .services(written)
+        return .srvRecords(written)
     }
 
     private static func readFile(_ field: ConfigurationValue) -> Pool.BackendSource.Kind? {
         guard let path = field.absolutePath(of: "a file with a list of backends") else { return nil }
-        field.report.expect(file: .backends(path), at: field)
+        field.report.deferCheck(file: .backends(path), at: field)
         return .file(path)
     }
 }
@@ -107,7 +107,7 @@ extension Pool.BackendSource.Kind {
     /// The SRV records' name, the file's path, or the URL.
     package var text: String {
         switch self {
-        case .services(let name), .supplied(let name): name
+        case .srvRecords(let name), .supplied(let name): name
         case .file(let path): path
         case .url(let list): list.url
         }

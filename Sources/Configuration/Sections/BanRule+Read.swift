@@ -33,7 +33,7 @@ extension BanRule {
         guard !counted.isEmpty else {
             for key in countingKeys { section.field(key)?.fail("the rule counts no offenses; add counts or paths") }
             _ = section.readOptional("key", Pool.HashKey.read)
-            if field.names == [] { field.fail("bans nobody; add counts, paths or lists") }
+            if field.mappingKeys == [] { field.fail("bans nobody; add counts, paths or lists") }
             return rule
         }
         rule.readCounting(section)
@@ -54,7 +54,7 @@ extension BanRule {
             }
         }
         for field in section.field("paths")?.list(of: "paths", limit: Self.listLimit) ?? [] {
-            guard let path = Route.Path.matched(field) else { continue }
+            guard let path = Route.Path.readMatchPath(field) else { continue }
             if path == "/" { field.fail("matches all paths; write counts: requests to count them all") }
             paths.append(path)
         }
@@ -63,8 +63,8 @@ extension BanRule {
         }
         window = section.read("within", default: window) { $0.duration(in: .seconds(1) ... .seconds(86_400)) }
         duration = section.read("for", default: duration) { $0.duration(in: Self.durations) }
-        longest = section.read("max", default: max(longest, duration)) { $0.duration(in: Self.durations) }
-        if longest < duration { section.field("max")?.fail("is shorter than the first ban; raise it, or lower for") }
+        maxDuration = section.read("max", default: max(maxDuration, duration)) { $0.duration(in: Self.durations) }
+        if maxDuration < duration { section.field("max")?.fail("is shorter than the first ban; raise it, or lower for") }
         key = section.readOptional("key", Pool.HashKey.read).flatMap { $0 == .clientIP ? nil : $0 }
         if key == .path { section.field("key")?.fail("would block a path for all clients; use a header or a cookie") }
     }
@@ -83,23 +83,23 @@ extension BanList {
         list.interval = section.read("interval", default: list.interval) {
             $0.duration(in: .seconds(1) ... .seconds(86_400))
         }
-        list.headers = section.read("headers", default: []) { $0.headerLines(for: .fetch) }
+        list.headers = section.read("headers", default: []) { $0.headerLines(for: .listFetch) }
         return .url(list)
     }
 
     /// The maximum size of a blocklist in bytes.
-    package static let sizeMax = 64 << 20
+    package static let maxSize = 64 << 20
 
     /// Polls hourly by default, which is the minimum interval that Spamhaus allows.
     private static func remote(_ url: String) -> Pool.RemoteList {
         var list = Pool.RemoteList(url: url)
-        (list.interval, list.timeout, list.sizeMax) = (.seconds(3_600), .seconds(30), sizeMax)
+        (list.interval, list.timeout, list.maxSize) = (.seconds(3_600), .seconds(30), maxSize)
         return list
     }
 
     private static func readFile(_ field: ConfigurationValue) -> Self? {
         guard let path = field.absolutePath(of: "a list of addresses, or its URL") else { return nil }
-        field.report.expect(file: .addresses(path), at: field)
+        field.report.deferCheck(file: .blocklist(path), at: field)
         return .file(path)
     }
 }

@@ -6,15 +6,15 @@ extension ACMESettings {
         guard let section = Section(field, keys: keys) else { return nil }
         var certificates = Self()
         certificates.email = section.readOptional("email", readEmail)
-        certificates.authority = section.read("acme_server", default: certificates.authority, ACMEServer.read)
+        certificates.acmeServer = section.read("acme_server", default: certificates.acmeServer, ACMEServer.read)
         certificates.account = section.readOptional("account", ExternalAccount.read)
-        if certificates.authority == ACMEServer.zeroSSL, section.field("account") == nil {
+        if certificates.acmeServer == ACMEServer.zeroSSL, section.field("account") == nil {
             section.field("acme_server")?
                 .fail("zerossl needs account: {key_id: ID, hmac_file: FILE}, with the EAB credentials from its website")
         }
         certificates.dns = section.readOptional("dns", DNS.read)
-        certificates.profile = section.readOptional("profile") { readTitle($0, "an ACME profile name") }
-        certificates.chain = section.readOptional("chain") { readTitle($0, "a name such as ISRG Root X1") }
+        certificates.profile = section.readOptional("profile") { readPrintableName($0, "an ACME profile name") }
+        certificates.chain = section.readOptional("chain") { readPrintableName($0, "a name such as ISRG Root X1") }
         if let challenge = section.field("challenge") {
             if certificates.dns != nil { challenge.fail("challenge and dns exclude each other; remove one") }
             let choice = challenge.choice(of: Challenge.allCases.map(\.rawValue)).flatMap { Challenge(rawValue: $0) }
@@ -23,7 +23,7 @@ extension ACMESettings {
         return certificates
     }
 
-    private static func readTitle(_ field: ConfigurationValue, _ expected: String) -> String? {
+    private static func readPrintableName(_ field: ConfigurationValue, _ expected: String) -> String? {
         guard let text = field.text(expecting: expected) else { return nil }
         guard (1...200).contains(text.utf8.count), NameSyntax.isPrintable(text) else {
             field.failExpecting(expected)
@@ -57,7 +57,7 @@ extension ACMESettings.ACMEServer {
             url.failExpecting(expected)
             return nil
         }
-        return Self(url: text, authorities: section.readOptional("ca") { $0.authorities() })
+        return Self(url: text, caFile: section.readOptional("ca") { $0.caFile() })
     }
 }
 
@@ -68,7 +68,7 @@ extension ACMESettings.ExternalAccount {
             let file = section.required("hmac_file", "the file with the EAB key issued by the CA"),
             let path = file.absolutePath(of: "a file")
         else { return nil }
-        file.report.expect(file: .accountKey(path), at: file)
+        file.report.deferCheck(file: .accountKey(path), at: file)
         return Self(keyID: keyID, keyFile: path)
     }
 }
@@ -77,12 +77,12 @@ extension ACMESettings.DNS {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["exec", "server", "key_name", "key_file", "wait"]) else { return nil }
         let exec = section.field("exec")
-        guard let means = section.field("server") == nil ? readPrograms(section) : readServer(section) else {
+        guard let provider = section.field("server") == nil ? readPrograms(section) : readServer(section) else {
             return nil
         }
-        if case .server = means { exec?.fail("exec and server exclude each other; remove one") }
+        if case .server = provider { exec?.fail("exec and server exclude each other; remove one") }
         let wait = section.read("wait", default: .seconds(30)) { $0.duration(in: .zero ... .seconds(3_600)) }
-        return Self(means: means, wait: wait)
+        return Self(provider: provider, propagationDelay: wait)
     }
 
     private static func readPrograms(_ section: Section) -> Provider? {
@@ -104,7 +104,7 @@ extension ACMESettings.DNS {
             let file = section.required("key_file", "the file with that key in base64"),
             let path = file.absolutePath(of: "a file")
         else { return nil }
-        file.report.expect(file: .accountKey(path), at: file)
+        file.report.deferCheck(file: .accountKey(path), at: file)
         return .server(Server(address: address, keyName: name, keyFile: path))
     }
 }
@@ -119,7 +119,7 @@ extension Listener.TLS {
     ///
     /// A nested list shares one certificate and becomes one space-separated string.
     static func readAutomatic(_ field: ConfigurationValue, routed: [String], isOpen: Bool) -> [String] {
-        if meansRoutes(field) {
+        if usesRouteHosts(field) {
             if routed.isEmpty, !isOpen {
                 field.fail("no route of the listener names a host exactly; write {auto: [example.com]}")
             } else if routed.count > automaticLimit {
@@ -144,7 +144,7 @@ extension Listener.TLS {
     }
 
     /// Whether a value of `auto` stands for the hosts that routes name.
-    static func meansRoutes(_ field: ConfigurationValue) -> Bool { field.isWord("auto") || field.value.truth == true }
+    static func usesRouteHosts(_ field: ConfigurationValue) -> Bool { field.isKeyword("auto") || field.value.boolValue == true }
 
     private static func readName(_ field: ConfigurationValue) -> String? {
         let expected = "a host name such as www.example.com"
@@ -162,24 +162,24 @@ extension Listener.TLS {
 
 extension Listener {
     /// Sets the ACME names to the static and dynamic routes' hosts, if configured; returns a warning above the limit.
-    mutating func certifyRoutes(and added: [Route.Host]) -> String? {
-        guard tls?.followsRoutes == true else { return nil }
-        let names = (routes.flatMap(\.match.hosts) + added).certifiable
+    mutating func updateACMEHosts(and added: [Route.Host]) -> String? {
+        guard tls?.ordersForRouteHosts == true else { return nil }
+        let names = (routes.flatMap(\.match.hosts) + added).certificateNames
         let limit = TLS.automaticLimit
-        tls?.automatic = Array(names.prefix(limit))
+        tls?.acmeNames = Array(names.prefix(limit))
         return names.count > limit
             ? "routes name \(names.count) hosts, and certificates are ordered for the first \(limit)" : nil
     }
 
     /// Whether the listener uses ACME, even if it has no hosts yet.
-    fileprivate var ordersCertificates: Bool { tls.map { $0.followsRoutes || !$0.automatic.isEmpty } ?? false }
+    fileprivate var ordersCertificates: Bool { tls.map { $0.ordersForRouteHosts || !$0.acmeNames.isEmpty } ?? false }
 
     fileprivate var isPlainHTTP: Bool { tls == nil && streams == nil && sessions == nil }
 
     /// Returns the listener with HTTP-01 challenges enabled if ACME is used and it serves plaintext HTTP.
-    func answeringAuthorities(_ areOrdered: Bool) -> Listener {
+    func servingACMEChallenges(_ areOrdered: Bool) -> Listener {
         var listener = self
-        listener.answersAuthorities = areOrdered && isPlainHTTP
+        listener.servesACMEChallenges = areOrdered && isPlainHTTP
         return listener
     }
 }
@@ -188,7 +188,7 @@ extension ACMESettings {
     /// Chooses the challenge types that suit the listeners, unless the file sets one.
     ///
     /// Ports may be remapped in front of the node, so the other type stays as a fallback if a listener supports it.
-    func suited(to listeners: [Listener]) -> Self {
+    func withChallengesSuited(to listeners: [Listener]) -> Self {
         guard challenges == Challenge.allCases else { return self }
         var certificates = self
         let plain = listeners.filter(\.isPlainHTTP)
@@ -209,7 +209,7 @@ extension Listener {
 
 extension [Route.Host] {
     /// The distinct exact host names for which a CA can issue certificates.
-    var certifiable: [String] {
+    var certificateNames: [String] {
         var seen: Set<String> = []
         return compactMap { host in
             guard case .exact(let name) = host, name.contains("."), ScopedAddress(v4: name) == nil, !name.contains(":"),
@@ -239,14 +239,14 @@ extension Configuration {
         guard section.field("certificates") != nil else {
             return field.fail("needs the section certificates, such as certificates: {authority: letsencrypt}")
         }
-        let together = automatic.flatMap { $0.listener.tls?.automatic ?? [] }
+        let together = automatic.flatMap { $0.listener.tls?.acmeNames ?? [] }
         let names = together.flatMap { $0.split(separator: " ").map(String.init) }
         let wildcard = names.first { $0.hasPrefix("*.") }
         if let wildcard, certificates?.dns == nil {
-            field.fail("\(DiagnosticText.text(wildcard)) requires the DNS challenge; add dns to the section certificates")
+            field.fail("\(DiagnosticText.quoted(wildcard)) requires the DNS challenge; add dns to the section certificates")
         }
         if let address = names.first(where: { IPAddress($0) != nil }), certificates?.dns != nil {
-            field.fail("\(DiagnosticText.text(address)) cannot use the DNS challenge; remove it, or dns from certificates")
+            field.fail("\(DiagnosticText.quoted(address)) cannot use the DNS challenge; remove it, or dns from certificates")
         }
         if !listeners.contains(where: \.listener.isPlainHTTP), certificates?.challenges == [.http] {
             field.warn(

@@ -18,7 +18,7 @@ struct ProxyLoopChecker {
         let plain = listener.routes.filter { $0.rewrite == Route.Rewrite() && $0.requestHeaders.isEmpty }
         for pool in Set(plain.flatMap(\.pools) + (listener.streams ?? []).map(\.pool))
         where pools.indices.contains(pool) {
-            for (index, backend) in pools[pool].backends.enumerated() where backend.address.leads(to: address) {
+            for (index, backend) in pools[pool].backends.enumerated() where backend.address.connects(to: address) {
                 field(of: index, in: pools[pool])?
                     .warn(
                         "is listeners.\(listener.name) itself, so requests would loop forever; "
@@ -32,8 +32,8 @@ struct ProxyLoopChecker {
     func rejectRolloutBackends(reaching adminAddresses: [Endpoint]) {
         for pool in pools {
             for (index, backend) in pool.backends.enumerated()
-            where adminAddresses.contains(where: { backend.address.canonical.leads(to: $0) }) {
-                guard let entry = field(of: index, in: pool), entry.sharedPart != nil else { continue }
+            where adminAddresses.contains(where: { backend.address.canonical.connects(to: $0) }) {
+                guard let entry = field(of: index, in: pool), entry.sharedFragment != nil else { continue }
                 entry.fail("is this node's admin API; set admin.token_file, or move the pool to the node's own file")
             }
         }
@@ -70,7 +70,7 @@ extension Route {
 
 extension Endpoint {
     /// Whether a connection to this address from the same host certainly reaches a listener.
-    fileprivate func leads(to listener: Endpoint) -> Bool {
+    fileprivate func connects(to listener: Endpoint) -> Bool {
         switch (self, listener) {
         case (.unix(let path), .unix(let other)):
             return path == other

@@ -29,7 +29,7 @@ extension Configuration.Cluster {
         guard case .ip(let text, _) = endpoint, let literal = ScopedAddress(text), !literal.address.isWildcard
         else {
             field.fail(
-                "\(field.value.shown) is not reachable by other members; use the address they see, or omit it"
+                "\(field.value.displayText) is not reachable by other members; use the address they see, or omit it"
             )
             return nil
         }
@@ -51,8 +51,8 @@ extension Configuration.Cluster {
 
     /// Parses `key_file` or `insecure: true`, and reports an error unless exactly one is set.
     private static func readSecurity(_ section: Section) -> Security? {
-        let wish = section.field("insecure")
-        let isInsecure = wish.map { $0.boolean() } ?? false
+        let insecureField = section.field("insecure")
+        let isInsecure = insecureField.map { $0.boolean() } ?? false
         guard let field = section.field("key_file") else {
             switch isInsecure {
             case true?: return .insecure
@@ -64,10 +64,10 @@ extension Configuration.Cluster {
             return nil
         }
         if isInsecure == true {
-            wish?.fail("key_file and insecure: true exclude each other; remove one")
+            insecureField?.fail("key_file and insecure: true exclude each other; remove one")
         }
         guard let path = field.absolutePath(of: "a file") else { return nil }
-        field.report.expect(file: .clusterKeys(path), at: field)
+        field.report.deferCheck(file: .clusterKeys(path), at: field)
         return .keyFile(path)
     }
 }

@@ -12,54 +12,54 @@ extension Configuration {
     /// Parses the whole file; nil if its root is not a mapping.
     static func read(_ root: ConfigurationValue) -> Configuration? {
         guard let section = Section(root, keys: sections) else { return nil }
-        root.report.maps = section.field("maps")?.names ?? []
+        root.report.maps = section.field("maps")?.mappingKeys ?? []
         root.report.openListeners = FragmentSource.openListeners(in: section)
         var pools = readPools(section)
         let listeners = readListeners(section, pools: PoolNames(section.field("pools"), pools: pools))
-        expectPools(section, for: listeners.map(\.listener))
-        pools.expectStreams(of: listeners.map(\.listener))
+        requirePools(section, for: listeners.map(\.listener))
+        pools.markTCPPools(of: listeners.map(\.listener))
         let written = section.field("admin").map(AdminSection.init)
         let admin = written == nil ? adminDefault : written?.addresses.first?.endpoint
         let metrics = readMetrics(section)
         let health = section.readOptional("health", Health.read)
         let cluster = section.readOptional("cluster", Cluster.read)
-        let operators = (written?.addresses ?? []) + [metrics].compactMap { $0 }
-        AddressConflictChecker(section, listeners: listeners, health: health, operators: operators, cluster: cluster?.address)
+        let adminAddresses = (written?.addresses ?? []) + [metrics].compactMap { $0 }
+        AddressConflictChecker(section, listeners: listeners, health: health, adminAddresses: adminAddresses, cluster: cluster?.address)
             .check()
         InstancePortChecker(
             section,
             listeners: listeners,
             health: health,
-            operators: operators,
+            adminAddresses: adminAddresses,
             cluster: cluster?.address,
             host: root.report.host
         )
         .check()
         let maps = ValueMap.readAll(section.field("maps"))
         ValueMap.checkPools(section.field("maps"), maps, named: listeners.flatMap(\.listener.routes))
-        let circles = ProxyLoopChecker(section, pools: pools)
+        let loopChecker = ProxyLoopChecker(section, pools: pools)
         if written?.access.tokenFile == nil {
-            circles.rejectRolloutBackends(reaching: written?.addresses.map(\.endpoint) ?? [adminDefault])
+            loopChecker.rejectRolloutBackends(reaching: written?.addresses.map(\.endpoint) ?? [adminDefault])
         }
         let conditions = IdentityConditionChecker(maps)
         for (listener, field) in listeners {
-            circles.check(listener)
+            loopChecker.check(listener)
             conditions.check(listener, field)
             FileAliasChecker.check(listener, field)
         }
         checkStickyKeys(section, pools: pools, cluster: cluster)
         Route.OIDC.check(listeners, cluster: cluster)
         let traces = section.readOptional("traces", TracingSettings.read)
-        let certificates = section.readOptional("certificates", ACMESettings.read)?.suited(
+        let certificates = section.readOptional("certificates", ACMESettings.read)?.withChallengesSuited(
             to: listeners.map(\.listener)
         )
         checkCertificates(section, certificates, listeners: listeners, cluster: cluster)
-        let others = [health?.address, cluster?.address, admin] + operators.map(\.endpoint)
+        let others = [health?.address, cluster?.address, admin] + adminAddresses.map(\.endpoint)
         return Configuration(
             node: section.read("node", default: .defaults, NodeSettings.read),
             cluster: cluster,
             listeners: listeners.map {
-                $0.listener.answeringAuthorities(certificates != nil).traced(by: traces)
+                $0.listener.servingACMEChallenges(certificates != nil).traced(by: traces)
             },
             pools: ChunkedList(pools),
             health: health,
@@ -81,14 +81,14 @@ extension Configuration {
     }
 
     private static func readPools(_ section: Section) -> [Pool] {
-        (section.field("pools")?.named("pools", limit: poolLimit) ?? []).map { Pool.read($0) }
+        (section.field("pools")?.namedEntries("pools", limit: poolLimit) ?? []).map { Pool.read($0) }
     }
 
     /// Reports a missing `pools` section, unless no listener needs one.
-    private static func expectPools(_ section: Section, for listeners: [Listener]) {
+    private static func requirePools(_ section: Section, for listeners: [Listener]) {
         if listeners.isEmpty, section.awaitsRollout { return }
         let open = section.field.report.openListeners
-        if !listeners.isEmpty, listeners.allSatisfy({ $0.answersItself || open[$0.name] != nil && $0.routes.isEmpty }) {
+        if !listeners.isEmpty, listeners.allSatisfy({ $0.needsNoPool || open[$0.name] != nil && $0.routes.isEmpty }) {
             return
         }
         _ = section.required("pools", "name at least one pool and its backends")
@@ -97,7 +97,7 @@ extension Configuration {
     private static func readListeners(_ section: Section, pools: PoolNames) -> [(listener: Listener, field: ConfigurationValue)] {
         let purpose = "name at least one listener and its address"
         let field = section.awaitsRollout ? section.field("listeners") : section.required("listeners", purpose)
-        return (field?.named("listeners", limit: listenerLimit) ?? []).compactMap { entry in
+        return (field?.namedEntries("listeners", limit: listenerLimit) ?? []).compactMap { entry in
             Listener.read(entry, pools: pools).map { ($0, entry.field) }
         }
     }
@@ -119,7 +119,7 @@ extension Section {
 extension Configuration.Health {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         let purpose = "where the layer 4 load balancer probes this node, such as 0.0.0.0:9902"
-        guard let place = Section(field, keys: ["socket", "address"])?.listeningPlace(purpose),
+        guard let place = Section(field, keys: ["socket", "address"])?.socketAndAddress(purpose),
             place.socket != nil || place.address != nil
         else { return nil }
         return Self(socket: place.socket, address: place.address)
@@ -128,11 +128,11 @@ extension Configuration.Health {
 
 extension Listener {
     /// Whether the listener serves only files, redirects and direct responses.
-    fileprivate var answersItself: Bool {
+    fileprivate var needsNoPool: Bool {
         guard self.streams == nil, self.sessions == nil, !self.routes.isEmpty else { return false }
         return self.routes.allSatisfy { route in
-            if case .service = route.authentication { return false }
-            return route.ownAnswer != nil && route.mirror == nil
+            if case .forwardAuth = route.authentication { return false }
+            return route.localResponseKey != nil && route.mirror == nil
         }
     }
 }

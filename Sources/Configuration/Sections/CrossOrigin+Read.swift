@@ -5,7 +5,7 @@ extension Route.CORS {
         let keys = ["origins", "methods", "headers", "expose_headers", "credentials", "max_age"]
         guard let section = Section(field, keys: keys) else { return nil }
         func names(_ key: String, _ what: String) -> [String] {
-            section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.fieldToken() } ?? []
+            section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.httpToken() } ?? []
         }
         let purpose = "the allowed origins, such as https://app.example.com, or \"*\" for all"
         let list = section.required("origins", purpose)?.list(of: "origins", limit: listLimit) ?? []
@@ -61,7 +61,7 @@ extension Route.CORS {
 
 extension ConfigurationValue {
     /// Parses a method or header name.
-    fileprivate func fieldToken() -> String? {
+    fileprivate func httpToken() -> String? {
         guard let text = text(expecting: "a name") else { return nil }
         guard NameSyntax.isToken(text), !text.contains("*") else {
             failExpecting("a name of letters, digits and -", remedy: "leave the key out to allow all")

@@ -16,7 +16,7 @@ enum FileAliasChecker {
                     }
                     guard let alias else { continue }
                     fields[index].entry("files")?.warn(
-                        "serves \(DiagnosticText.line(path)) as \(DiagnosticText.line(alias)) without the access control of "
+                        "serves \(DiagnosticText.sanitized(path)) as \(DiagnosticText.sanitized(alias)) without the access control of "
                             + "\(fields[earlier].path); protect both paths"
                     )
                 }
@@ -28,10 +28,10 @@ enum FileAliasChecker {
 extension Route.Files {
     /// The other request paths that lead to the file at a path.
     fileprivate func aliases(of path: String) -> [String] {
-        let suffixes = places.filter { $0.hasPrefix(Self.path) }.map { $0.dropFirst(Self.path.count) }
+        let suffixes = tryPaths.filter { $0.hasPrefix(Self.pathVariable) }.map { $0.dropFirst(Self.pathVariable.count) }
         return index.filter { path.hasSuffix("/" + $0) }.map { String(path.dropLast($0.count)) }
             + suffixes.filter { !$0.isEmpty && $0 != "/" && path.hasSuffix($0) }.map { String(path.dropLast($0.count)) }
-            + (places.contains(path) ? ["/any-missing-file"] : [])
+            + (tryPaths.contains(path) ? ["/any-missing-file"] : [])
     }
 }
 

@@ -10,8 +10,8 @@ extension Route.HeaderChanges {
         let written = Set((changes.set + changes.add).map { $0.name.lowercased() })
         changes.remove = list.compactMap { field in
             guard let name = field.text(expecting: "a header name") else { return nil }
-            if let fault = direction.fault(of: name) {
-                field.fail(fault)
+            if let problem = direction.validationError(of: name) {
+                field.fail(problem)
                 return nil
             }
             if name == "*", case .response = direction {
@@ -33,12 +33,12 @@ extension Route.HeaderChanges {
 enum HeaderContext {
     case request
     case response
-    case answer
-    case check
+    case directResponse
+    case healthCheck
     /// A request that sends spans to a collector.
-    case export
+    case traceExport
     /// A request for a remote list.
-    case fetch
+    case listFetch
 
     /// Hop-by-hop and framing headers, which must describe the node's own connection.
     private static let reserved: Set<String> = [
@@ -47,21 +47,21 @@ enum HeaderContext {
     ]
 
     /// The error message for an invalid or reserved header name; nil if it may be changed.
-    func fault(of name: String) -> String? {
+    func validationError(of name: String) -> String? {
         guard NameSyntax.isToken(name) else {
-            return "\(DiagnosticText.text(name)) is not a valid header name; use letters, digits and -"
+            return "\(DiagnosticText.quoted(name)) is not a valid header name; use letters, digits and -"
         }
         let lower = name.lowercased()
         switch (self, lower) {
         case (_, _) where Self.reserved.contains(lower):
             return "\(lower) is a hop-by-hop or framing header and is set by Apus; leave it out"
         case (.request, "host"): return "host cannot be changed here; use rewrite: {host: ...}"
-        case (.request, "expect"), (.check, "expect"): return "expect cannot be changed; leave it out"
-        case (.check, "host"): return "host cannot be set in headers; use the host key"
-        case (.export, "host"), (.export, "content-type"), (.fetch, "host"), (.fetch, "accept-encoding"),
-            (.fetch, "range"), (.fetch, "if-none-match"), (.fetch, "if-modified-since"):
+        case (.request, "expect"), (.healthCheck, "expect"): return "expect cannot be changed; leave it out"
+        case (.healthCheck, "host"): return "host cannot be set in headers; use the host key"
+        case (.traceExport, "host"), (.traceExport, "content-type"), (.listFetch, "host"), (.listFetch, "accept-encoding"),
+            (.listFetch, "range"), (.listFetch, "if-none-match"), (.listFetch, "if-modified-since"):
             return "\(lower) is set by Apus; leave it out"
-        case (.answer, "date"): return "date is set by Apus; leave it out"
+        case (.directResponse, "date"): return "date is set by Apus; leave it out"
         default: return nil
         }
     }
@@ -76,9 +76,9 @@ extension ConfigurationValue {
     /// Parses a mapping of header names to one or more values.
     func headerLines(for direction: HeaderContext) -> [Route.HeaderLine]? {
         var seen: Set<String> = []
-        let lines = named("header names and values", limit: Route.HeaderChanges.nameLimit).flatMap { entry in
-            if let fault = direction.fault(of: entry.name) {
-                entry.failName(fault)
+        let lines = namedEntries("header names and values", limit: Route.HeaderChanges.nameLimit).flatMap { entry in
+            if let problem = direction.validationError(of: entry.name) {
+                entry.failName(problem)
                 return [Route.HeaderLine]()
             }
             guard seen.insert(entry.name.lowercased()).inserted else {
@@ -98,7 +98,7 @@ extension ConfigurationValue {
 
     /// Parses a header value, rejecting anything that could inject another line.
     private func headerValue() -> String? {
-        guard let text = hiddenText(expecting: "a value") else { return nil }
+        guard let text = secretText(expecting: "a value") else { return nil }
         guard text.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
             fail("a header value must be visible ASCII, without line breaks or control characters; encode the rest")
             return nil
@@ -134,7 +134,7 @@ extension ConfigurationValue {
     /// Parses a host template; a request is rejected if it expands to an invalid host.
     private func hostTemplate(_ text: String) -> String? {
         let template = Template(text)
-        guard template.hasValues else { return nil }
+        guard template.hasVariables else { return nil }
         let isHost = template.parts.allSatisfy { part in
             if case .text(let text) = part { NameSyntax.isVisibleASCII(text) && !text.contains("/") } else { true }
         }

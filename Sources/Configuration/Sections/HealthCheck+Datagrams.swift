@@ -11,7 +11,7 @@ extension HealthCheck {
     }
 
     /// Reports a key that only checks of other types have.
-    static func refuseBytes(_ section: Section, key: String, types: String) {
+    static func rejectPayloadKey(_ section: Section, key: String, types: String) {
         guard let field = section.field(key) else { return }
         _ = readBytes(field)
         field.fail("applies only to checks of type \(types); remove it or add the type")
@@ -23,7 +23,7 @@ extension HealthCheck {
         if case .mapping = field.value {
             bytes = Section(field, keys: ["hex"])?.required("hex", "such as \"0a 1b\"").flatMap(readHex)
         } else {
-            bytes = field.hiddenText(expecting: "text, or {hex: DIGITS}").map { Array($0.utf8) }
+            bytes = field.secretText(expecting: "text, or {hex: DIGITS}").map { Array($0.utf8) }
         }
         guard let bytes else { return nil }
         guard bytesRange.contains(bytes.count) else {

@@ -18,8 +18,8 @@ extension HealthCheck {
         for key in httpKeys where type != "http" {
             section.field(key)?.fail("applies only to checks of type http; remove it or the type")
         }
-        if type == "http" || type == "grpc" { refuseBytes(section, key: "send", types: "tcp and udp") }
-        if type == "grpc" { refuseBytes(section, key: "expect", types: "http, tcp and udp") }
+        if type == "http" || type == "grpc" { rejectPayloadKey(section, key: "send", types: "tcp and udp") }
+        if type == "grpc" { rejectPayloadKey(section, key: "expect", types: "http, tcp and udp") }
         if type != "grpc" {
             section.field("service")?.fail("applies only to checks of type grpc; remove it or add type: grpc")
         }

@@ -10,7 +10,7 @@ extension HealthCheck {
         request.method = section.read("method", default: request.method, readMethod)
         request.path = section.read("path", default: request.path, readPath)
         request.host = section.readOptional("host", readHost)
-        request.headers = section.read("headers", default: []) { $0.headerLines(for: .check) }
+        request.headers = section.read("headers", default: []) { $0.headerLines(for: .healthCheck) }
         if let field = section.field("expected_statuses") {
             request.expectedStatuses = field.list(of: "statuses", limit: 500).compactMap { readStatuses($0) }
         }
@@ -44,7 +44,7 @@ extension HealthCheck {
             return nil
         }
         guard let expression = section.field("regex") else { return readBytes(field).map(Content.bytes) }
-        return expression.expression().map(Content.regex)
+        return expression.regex().map(Content.regex)
     }
 
     private static func readPath(_ field: ConfigurationValue) -> String? {

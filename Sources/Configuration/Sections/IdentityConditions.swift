@@ -8,19 +8,19 @@ struct IdentityConditionChecker {
 
     /// Warns of each condition with the same result for all requests; `field` is the listener's entry.
     func check(_ listener: Listener, _ field: ConfigurationValue) {
-        let hidden = Set(listener.routes.hiddenHeaders)
+        let hidden = Set(listener.routes.strippedHeaders)
         guard !hidden.isEmpty, let list = field.entry("routes") else { return }
         let fields = list.list(of: "routes", limit: .max)
         // Skip the check if a route is invalid, which has been reported.
         guard fields.count == listener.routes.count else { return }
         for (route, field) in zip(listener.routes, fields) {
             guard let match = field.entry("match") else { continue }
-            for condition in route.match.headers where hidden.contains(Listener.folded(condition.name)) {
+            for condition in route.match.headers where hidden.contains(Listener.normalizedHeaderName(condition.name)) {
                 let headers = match.entry("headers")
-                let written = headers?.names?.first { $0.lowercased() == condition.name }
-                written.flatMap { headers?.entry($0) }?.warn(Self.words(for: condition))
+                let written = headers?.mappingKeys?.first { $0.lowercased() == condition.name }
+                written.flatMap { headers?.entry($0) }?.warn(Self.warning(for: condition))
             }
-            for condition in route.match.maps where maps[condition.name]?.looksOnly(at: hidden) == true {
+            for condition in route.match.maps where maps[condition.name]?.dependsOnly(on: hidden) == true {
                 match.entry("maps")?.entry(condition.name)?
                     .warn(
                         "the map looks up the client's identity, which is unknown before routing: all requests get the "
@@ -30,7 +30,7 @@ struct IdentityConditionChecker {
         }
     }
 
-    private static func words(for condition: Route.NamedValue) -> String {
+    private static func warning(for condition: Route.NamedValue) -> String {
         let effect = if case .present(false) = condition.value { "matches every request" } else { "never matches" }
         return "\(effect), since \(condition.name) is an identity header, which is only set after routing; "
             + remedy(map: "NAME")
@@ -43,11 +43,11 @@ struct IdentityConditionChecker {
 
 extension ValueMap {
     /// Whether the map's key uses no request values except these headers.
-    fileprivate func looksOnly(at names: Set<String>) -> Bool {
+    fileprivate func dependsOnly(on names: Set<String>) -> Bool {
         Template(key).parts.allSatisfy { part in
             switch part {
             case .text: true
-            case .value(.header(let name), _): names.contains(Listener.folded(name))
+            case .value(.header(let name), _): names.contains(Listener.normalizedHeaderName(name))
             case .value, .logged: false
             }
         }

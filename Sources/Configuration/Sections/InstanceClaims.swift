@@ -8,22 +8,22 @@ struct InstancePortChecker {
         /// The configured value; nil for a default address.
         var field: ConfigurationValue?
         /// Whether the port increases with the instance number.
-        var isMoving = false
+        var isPerInstance = false
         /// Whether instances can share the port, as with systemd sockets and UDP.
         var isShared = false
-        var isPassed = false
+        var isSystemdSocket = false
         /// Whether only UDP is bound.
         var isUDP = false
-        var isBoth = false
+        var usesTCPAndUDP = false
 
-        func meets(_ other: Self) -> Bool {
-            (self.isUDP == other.isUDP || self.isBoth || other.isBoth)
-                && AddressConflictChecker.BindScope(self.endpoint).meets(AddressConflictChecker.BindScope(other.endpoint))
+        func overlaps(_ other: Self) -> Bool {
+            (self.isUDP == other.isUDP || self.usesTCPAndUDP || other.usesTCPAndUDP)
+                && AddressConflictChecker.BindScope(self.endpoint).overlaps(AddressConflictChecker.BindScope(other.endpoint))
         }
 
         /// Nil for the file of a Unix socket, and for a port that the kernel chooses.
         var port: Int? { if case .ip(_, let port) = self.endpoint, port > 0 { port } else { nil } }
-        var isFile: Bool { if case .unix = self.endpoint { true } else { false } }
+        var isUnixSocket: Bool { if case .unix = self.endpoint { true } else { false } }
     }
 
     private let host: HostInfo
@@ -34,7 +34,7 @@ struct InstancePortChecker {
         _ section: Section,
         listeners: [(listener: Listener, field: ConfigurationValue)],
         health: Configuration.Health?,
-        operators: [(endpoint: Endpoint, field: ConfigurationValue)],
+        adminAddresses: [(endpoint: Endpoint, field: ConfigurationValue)],
         cluster: Endpoint?,
         host: HostInfo
     ) {
@@ -45,7 +45,7 @@ struct InstancePortChecker {
                 socket: listener.socket,
                 or: listener.address,
                 isUDP: listener.sessions != nil,
-                isBoth: listener.http3,
+                usesTCPAndUDP: listener.http3,
                 of: field
             )
         }
@@ -53,14 +53,14 @@ struct InstancePortChecker {
             self.add(socket: health.socket, or: health.address, isUDP: false, of: field)
         }
         if section.field("admin") == nil {
-            self.claims.append(Claim(key: "admin.address", endpoint: Configuration.adminDefault, isMoving: true))
+            self.claims.append(Claim(key: "admin.address", endpoint: Configuration.adminDefault, isPerInstance: true))
         }
-        for (endpoint, field) in operators {
-            self.claims.append(Claim(key: field.path, endpoint: endpoint, field: field, isMoving: true))
+        for (endpoint, field) in adminAddresses {
+            self.claims.append(Claim(key: field.path, endpoint: endpoint, field: field, isPerInstance: true))
         }
         if let cluster {
             let field = AddressConflictChecker.written("address", of: section.field("cluster")) ?? section.field("cluster")
-            let claim = Claim(key: "cluster.address", endpoint: cluster, field: field, isMoving: true, isBoth: true)
+            let claim = Claim(key: "cluster.address", endpoint: cluster, field: field, isPerInstance: true, usesTCPAndUDP: true)
             self.claims.append(claim)
         }
     }
@@ -68,7 +68,7 @@ struct InstancePortChecker {
     /// Reports each address that two instances would both bind.
     func check() {
         for claim in self.claims {
-            if claim.isMoving { self.checkMoving(claim) } else { self.checkFixed(claim) }
+            if claim.isPerInstance { self.checkPerInstance(claim) } else { self.checkFixed(claim) }
             self.checkFree(claim)
         }
     }
@@ -77,10 +77,10 @@ struct InstancePortChecker {
     private func checkFree(_ claim: Claim) {
         guard case .ip(let host, let first) = claim.endpoint, first > 0 else { return }
         let uses: [HostInfo.AddressUse] =
-            claim.isPassed ? [.systemd] : claim.isBoth ? [.tcp, .udp] : claim.isUDP ? [.udp] : [.tcp]
-        for port in first..<first + (claim.isMoving ? self.host.instances : 1) where port <= 65_535 {
+            claim.isSystemdSocket ? [.systemd] : claim.usesTCPAndUDP ? [.tcp, .udp] : claim.isUDP ? [.udp] : [.tcp]
+        for port in first..<first + (claim.isPerInstance ? self.host.instances : 1) where port <= 65_535 {
             let address = Endpoint.ip(host, port: port)
-            guard let problem = uses.lazy.compactMap({ self.host.obstacle(address, $0) }).first else { continue }
+            guard let problem = uses.lazy.compactMap({ self.host.bindProblem(address, $0) }).first else { continue }
             let field = claim.field ?? self.root
             let message = "\(claim.field == nil ? "\(claim.key) is " : "")\(address.text): \(problem.message)"
             return problem.isWarning ? field.warn(message) : field.fail(message)
@@ -88,47 +88,47 @@ struct InstancePortChecker {
     }
 
     private func checkFixed(_ claim: Claim) {
-        guard self.host.instances > 1, !claim.isShared, claim.port != nil || claim.isFile else { return }
-        self.tell(
+        guard self.host.instances > 1, !claim.isShared, claim.port != nil || claim.isUnixSocket else { return }
+        self.report(
             "instances 1 to \(self.host.instances) would all listen on \(claim.endpoint.text), which only one can; let "
                 + "systemd hold it: /usr/libexec/apus/hold-port NAME \(claim.endpoint.text)",
             at: claim.field
         )
     }
 
-    private func checkMoving(_ claim: Claim) {
+    private func checkPerInstance(_ claim: Claim) {
         guard let first = claim.port else { return }
-        for rival in self.claims where rival.meets(claim) {
-            guard let port = rival.port else { continue }
+        for other in self.claims where other.overlaps(claim) {
+            guard let port = other.port else { continue }
             let instance = port - first + 1
             // ``AddressClaims`` finds what a single instance takes twice, except for sockets that systemd holds.
-            guard (rival.isShared && !rival.isUDP ? 1 : 2)...max(2, self.host.instances) ~= instance,
+            guard (other.isShared && !other.isUDP ? 1 : 2)...max(2, self.host.instances) ~= instance,
                 instance <= self.host.instances
             else { continue }
-            self.tell(
-                "instance \(instance) would have port \(port) for \(claim.key), which \(rival.key) uses; leave "
+            self.report(
+                "instance \(instance) would have port \(port) for \(claim.key), which \(other.key) uses; leave "
                     + "\(self.host.instances) consecutive ports free for \(claim.key)",
-                at: claim.field ?? rival.field
+                at: claim.field ?? other.field
             )
         }
         let last = first + self.host.instances - 1
         guard last > 65_535 else { return }
-        self.tell("instance \(self.host.instances) would have port \(last); choose a lower one", at: claim.field)
+        self.report("instance \(self.host.instances) would have port \(last); choose a lower one", at: claim.field)
     }
 
-    private func tell(_ message: String, at field: ConfigurationValue?) {
-        if self.host.isFound { field?.warn(message) } else { field?.fail(message) }
+    private func report(_ message: String, at field: ConfigurationValue?) {
+        if self.host.isDetected { field?.warn(message) } else { field?.fail(message) }
     }
 
     private mutating func add(
         socket: String?,
         or address: Endpoint?,
         isUDP: Bool,
-        isBoth: Bool = false,
+        usesTCPAndUDP: Bool = false,
         of field: ConfigurationValue
     ) {
         // Fall back to the address if this host lacks the socket.
-        let held = socket.flatMap { self.host.isFound && self.host.sockets[$0] == nil ? nil : $0 }
+        let held = socket.flatMap { self.host.isDetected && self.host.sockets[$0] == nil ? nil : $0 }
         guard let socket = held ?? (isUDP ? nil : self.host.socket(at: address)) else {
             guard let address, let written = AddressConflictChecker.written("address", of: field) else { return }
             self.claims.append(
@@ -138,7 +138,7 @@ struct InstancePortChecker {
                     field: written,
                     isShared: isUDP,
                     isUDP: isUDP,
-                    isBoth: isBoth
+                    usesTCPAndUDP: usesTCPAndUDP
                 )
             )
             return
@@ -148,7 +148,7 @@ struct InstancePortChecker {
         guard !isUDP, let written = key else { return }
         for endpoint in self.host.sockets[socket] ?? [] {
             self.claims.append(
-                Claim(key: written.path, endpoint: endpoint, field: written, isShared: true, isPassed: true)
+                Claim(key: written.path, endpoint: endpoint, field: written, isShared: true, isSystemdSocket: true)
             )
         }
     }

@@ -15,14 +15,14 @@ extension ConfigurationValue {
             default: break
             }
         }
-        return template.hasValues ? text : nil
+        return template.hasVariables ? text : nil
     }
 
     /// Reports unknown variables, and too many variables.
     func checkNames(in template: Template) {
         for name in template.unknownNames {
             let hint = report.hint(for: name, among: Template.names.map(\.name), otherwise: Template.nameRule)
-            fail("\(DiagnosticText.text("${\(name)}")) is not a known variable\(hint)")
+            fail("\(DiagnosticText.quoted("${\(name)}")) is not a known variable\(hint)")
         }
         checkMaps(in: template)
         let count = template.parts.count { if case .text = $0 { false } else { true } }
@@ -34,15 +34,15 @@ extension ConfigurationValue {
     /// Reports references to undefined maps.
     func checkMaps(in template: Template) {
         for name in template.maps where !report.maps.contains(name) {
-            fail(noMap(name))
+            fail(unknownMapMessage(name))
         }
     }
 
     /// Suggests a fix for a variable written without `${}` or in another proxy's syntax.
     func remedyForName(_ text: String) -> String? {
-        if Template("${\(text)}").hasValues { return #"write "${\#(text)}""# }
-        let foreign = VariableSynonyms.found(in: text, hasGroups: false).first
-        return foreign.map { "write ${\($0.name)} for \(DiagnosticText.line($0.written))" }
+        if Template("${\(text)}").hasVariables { return #"write "${\#(text)}""# }
+        let foreign = VariableSynonyms.find(in: text, hasGroups: false).first
+        return foreign.map { "write ${\($0.name)} for \(DiagnosticText.sanitized($0.written))" }
     }
 }
 
@@ -51,13 +51,13 @@ extension ConfigurationValue {
     func checkMapNames() {
         guard case .mapping(let entries) = value else { return }
         for entry in entries where !report.maps.contains(entry.key) {
-            let message = noMap(entry.key)
+            let message = unknownMapMessage(entry.key)
             report.add(message, path: DiagnosticText.path(path, key: entry.key), at: entry.keyLocation)
         }
     }
 
-    fileprivate func noMap(_ name: String) -> String {
-        let start = "no map is named \(DiagnosticText.text(name))"
+    fileprivate func unknownMapMessage(_ name: String) -> String {
+        let start = "no map is named \(DiagnosticText.quoted(name))"
         if report.maps.isEmpty { return start + "; add it to maps" }
         return start + report.hint(for: name, among: report.maps, otherwise: "maps are \(DiagnosticText.choice(report.maps))")
     }

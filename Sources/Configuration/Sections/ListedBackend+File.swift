@@ -10,21 +10,21 @@ extension BackendListEntry {
     package static func list(
         bytes: [UInt8],
         file: String,
-        sizeMax: Int = Configuration.fileSizeLimit
+        maxSize: Int = Configuration.fileSizeLimit
     ) throws(ConfigurationErrors) -> [Self] {
-        if bytes.count <= sizeMax, let list = lines(of: bytes) { return list }
+        if bytes.count <= maxSize, let list = lines(of: bytes) { return list }
         let report = ValidationReport(file: file)
         let source = report.addSource(named: file)
-        let list = tree(of: bytes, sizeMax: sizeMax, source: source, report: report).map { tree in
+        let list = tree(of: bytes, maxSize: maxSize, source: source, report: report).map { tree in
             readList(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         }
         if let errors = report.finish() { throw errors }
         return list ?? []
     }
 
-    private static func tree(of bytes: [UInt8], sizeMax: Int, source: Int, report: ValidationReport) -> ConfigurationTree? {
-        guard bytes.count <= sizeMax else {
-            report.add("must be at most \(sizeMax >> 20) MiB; split it into several lists")
+    private static func tree(of bytes: [UInt8], maxSize: Int, source: Int, report: ValidationReport) -> ConfigurationTree? {
+        guard bytes.count <= maxSize else {
+            report.add("must be at most \(maxSize >> 20) MiB; split it into several lists")
             return nil
         }
         do throws(SourceText.Problem) {

@@ -8,7 +8,7 @@ extension Listener {
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []
         guard let fields = section.field("trusted_headers") else { return }
         let names = TrustedHeader.allCases.map(\.rawValue)
-        trustedFields = fields.list(of: "header names", limit: names.count)
+        trustedHeaders = fields.list(of: "header names", limit: names.count)
             .compactMap { $0.choice(of: names).flatMap(TrustedHeader.init) }
         if trustedProxies.isEmpty {
             fields.fail("has no effect without trusted_proxies, since only their headers are trusted; add them")

@@ -5,7 +5,7 @@ extension Listener {
     private static let datagramRouteLimit = 256
 
     /// Parses a listener with `protocol: udp`; nil if it has no usable address.
-    static func readDatagrams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
+    static func readUDP(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let none =
             ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"] + clientKeys
             + ResponseSettings.keys + AccessSettings.names
@@ -13,9 +13,9 @@ extension Listener {
             section.field(key)?.fail("is not supported with protocol: udp; remove it")
         }
         let sessions = section.read("sessions", default: .defaults, Sessions.read)
-        let timeouts = section.read("timeouts", default: .defaults, Timeouts.readDatagrams)
+        let timeouts = section.read("timeouts", default: .defaults, Timeouts.readUDP)
         let routes = readDatagramRoutes(section, pools: pools)
-        let (socket, endpoint) = section.listeningPlace("where it listens, such as 0.0.0.0:5353")
+        let (socket, endpoint) = section.socketAndAddress("where it listens, such as 0.0.0.0:5353")
         if case .unix = endpoint {
             section.field("address")?.failExpecting("an IP address with a port", remedy: "UDP has no Unix sockets")
         }
@@ -69,18 +69,18 @@ extension Listener {
         guard let index = pools.index(field) else { return nil }
         guard pools.pools.indices.contains(index) else { return index }
         let pool = pools.pools[index]
-        var obstacles: [String] = []
-        if pool.tls != nil { obstacles.append("tls") }
-        if pool.sendProxy != nil { obstacles.append("send_proxy") }
-        if pool.sticky != nil { obstacles.append("sticky") }
-        if pool.isHTTP2 { obstacles.append("protocol: h2") }
-        if !obstacles.isEmpty {
-            let keys = obstacles.joined(separator: " and ")
-            field.fail("\(field.value.shown) has \(keys), which UDP does not support; use another pool")
+        var unsupported: [String] = []
+        if pool.tls != nil { unsupported.append("tls") }
+        if pool.sendProxy != nil { unsupported.append("send_proxy") }
+        if pool.sticky != nil { unsupported.append("sticky") }
+        if pool.isHTTP2 { unsupported.append("protocol: h2") }
+        if !unsupported.isEmpty {
+            let keys = unsupported.joined(separator: " and ")
+            field.fail("\(field.value.displayText) has \(keys), which UDP does not support; use another pool")
         }
         if pool.backends.contains(where: { if case .unix = $0.address { true } else { false } }) {
             field.fail(
-                "\(field.value.shown) has a backend on a Unix socket, which datagrams cannot reach; use another pool"
+                "\(field.value.displayText) has a backend on a Unix socket, which datagrams cannot reach; use another pool"
             )
         }
         return index
@@ -100,7 +100,7 @@ extension Listener.Sessions {
     }
 
     /// Reports `sessions` of a listener with another protocol.
-    static func refuse(_ section: Section) {
+    static func rejectIfPresent(_ section: Section) {
         guard let field = section.field("sessions") else { return }
         _ = read(field)
         field.fail("applies only to listeners with protocol: udp; remove it")
@@ -109,7 +109,7 @@ extension Listener.Sessions {
 
 extension Listener.Timeouts {
     /// Parses the timeouts of a UDP listener.
-    fileprivate static func readDatagrams(_ field: ConfigurationValue) -> Self? {
+    fileprivate static func readUDP(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["idle"]) else { return nil }
         var timeouts = defaults
         timeouts.idle = section.read("idle", default: timeouts.idle) { $0.duration(in: .timeouts) }

@@ -16,11 +16,11 @@ extension Configuration.NodeSettings {
 
     mutating func readLimits(_ section: Section) {
         maxConnections = section.readOptional("max_connections") { field in
-            field.isWord("auto") ? nil : field.integer(in: .clients)
+            field.isKeyword("auto") ? nil : field.integer(in: .clients)
         }
         maxRequests = section.readOptional("max_requests") { $0.integer(in: .clients) }
         maxMemory = section.readOptional("max_memory") { field in
-            field.isWord("auto") ? nil : field.size(in: 16 << 20...1 << 50)
+            field.isKeyword("auto") ? nil : field.size(in: 16 << 20...1 << 50)
         }
     }
 }

@@ -16,11 +16,11 @@ extension Listener {
             + clientKeys + limitKeys + ResponseSettings.keys + AccessSettings.names
         guard let section = Section(entry.field, keys: keys) else { return nil }
         let kind = section.readOptional("protocol") { $0.choice(of: ["http", "tcp", "udp"]) }
-        if kind != "udp" { Sessions.refuse(section) }
+        if kind != "udp" { Sessions.rejectIfPresent(section) }
         var listener =
             switch kind {
-            case "udp": readDatagrams(entry.name, section, pools: pools)
-            case "tcp": readStreams(entry.name, section, pools: pools)
+            case "udp": readUDP(entry.name, section, pools: pools)
+            case "tcp": readTCP(entry.name, section, pools: pools)
             default: readHTTP(entry, section, pools: pools)
             }
         let peers = section.field("accept_from")?.addressRanges() ?? []
@@ -33,11 +33,11 @@ extension Listener {
     private static func readHTTP(_ entry: NamedConfigurationValue, _ section: Section, pools: PoolNames) -> Listener? {
         let access = AccessSettings(section, pools: pools)
         let sources = entry.field.report.openListeners[entry.name] ?? []
-        let routes = readRoutes(section, pools: pools, access: access, isOpen: !sources.isEmpty)
+        let routes = readRoutes(section, pools: pools, access: access, acceptsDynamicRoutes: !sources.isEmpty)
         let limits = section.read("limits", default: .defaults, Limits.read)
         let timeouts = section.read("timeouts", default: .defaults, Timeouts.read)
         let tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.match.hosts), sources: sources) }
-        let (socket, endpoint) = section.listeningPlace("where it listens, such as 0.0.0.0:8080")
+        let (socket, endpoint) = section.socketAndAddress("where it listens, such as 0.0.0.0:8080")
         var listener = Listener(
             name: entry.name,
             socket: socket,
@@ -59,9 +59,9 @@ extension Listener {
         listener.readHTTP3(section)
         listener.readLimits(section)
         listener.readTraces(section.field("traces"))
-        listener.checkSecrecy(section)
-        listener.answers = ResponseSettings.read(section)
-        listener.crossOrigin = access.crossOrigin
+        listener.warnOfPlaintextCredentials(section)
+        listener.responseSettings = ResponseSettings.read(section)
+        listener.cors = access.cors
         listener.access = access
         return socket != nil || endpoint != nil ? listener : nil
     }
@@ -94,7 +94,7 @@ extension Listener {
         _ section: Section,
         pools: PoolNames,
         access: AccessSettings,
-        isOpen: Bool
+        acceptsDynamicRoutes: Bool
     ) -> [Route] {
         switch (section.field("pool"), section.field("routes")) {
         case (let pool?, nil):
@@ -105,7 +105,7 @@ extension Listener {
             pool.fail("pool and routes exclude each other; make the pool the last of the routes")
             _ = pools.index(pool)
             return readRoutes(list, pools: pools, access: access)
-        case (nil, nil) where isOpen:
+        case (nil, nil) where acceptsDynamicRoutes:
             return []
         case (nil, nil):
             section.field.fail("needs pool, or routes that name pools")
@@ -121,7 +121,7 @@ extension Listener {
                 field.fail("never matches, because \(catchAll) matches every request; move that route to the end")
             }
             guard let (route, isCatchAll) = Route.read(field, pools: pools, access: access) else { continue }
-            if isCatchAll, catchAll == nil, route.schemeItLeadsTo == nil {
+            if isCatchAll, catchAll == nil, route.schemeOnlyRedirect == nil {
                 catchAll = field.path
             }
             routes.append(route)
@@ -132,7 +132,7 @@ extension Listener {
 
 extension Section {
     /// Parses `socket` and `address`, at least one of which is required; an invalid value yields nil.
-    func listeningPlace(_ purpose: String) -> (socket: String?, address: Endpoint?) {
+    func socketAndAddress(_ purpose: String) -> (socket: String?, address: Endpoint?) {
         let socket = readOptional("socket") { (field) -> String? in
             let expected = "the FileDescriptorName= of a socket unit, such as http"
             guard let name = field.text(expecting: expected) else { return nil }
@@ -154,7 +154,7 @@ extension Listener.Limits {
         let standard = defaults
         return Self(
             headerSize: section.read("header_size", default: standard.headerSize) { $0.size(in: 1 << 10...1 << 20) },
-            headerFields: section.read("header_count", default: standard.headerFields) { $0.integer(in: 1...1_000) },
+            headerCount: section.read("header_count", default: standard.headerCount) { $0.integer(in: 1...1_000) },
             bodySize: section.readOptional("body_size") { field in
                 if case .bytes(let size) = Route.BodySize.read(field) { size } else { nil }
             },

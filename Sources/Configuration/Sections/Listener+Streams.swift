@@ -5,7 +5,7 @@ extension Listener {
     private static let streamRouteLimit = 4_096
 
     /// Parses a listener with `protocol: tcp`; nil if it has no usable address.
-    static func readStreams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
+    static func readTCP(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let others = [
             "limits", "trusted_proxies", "trusted_headers", "via", "http2", "http3", "upgrades", "max_requests",
             "traces",
@@ -14,13 +14,13 @@ extension Listener {
             section.field(key)?.fail("applies only to listeners with protocol: http; remove it")
         }
         let routes = readStreamRoutes(section, pools: pools)
-        let timeouts = section.read("timeouts", default: .streams, Timeouts.readStreams)
+        let timeouts = section.read("timeouts", default: .streams, Timeouts.readTCP)
         var tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.names)) }
         if tls?.hsts != nil {
             section.field("tls")?.fail("hsts is for listeners with protocol: http; remove it")
         }
-        tls?.carriesStreams = true
-        let (socket, endpoint) = section.listeningPlace("where it listens, such as 0.0.0.0:5432")
+        tls?.carriesRawTCP = true
+        let (socket, endpoint) = section.socketAndAddress("where it listens, such as 0.0.0.0:5432")
         guard socket != nil || endpoint != nil else { return nil }
         var listener = Listener(
             name: name,
@@ -102,7 +102,7 @@ extension StreamRoute {
 
 extension Listener.Timeouts {
     /// Parses the timeouts of a TCP listener.
-    fileprivate static func readStreams(_ field: ConfigurationValue) -> Self? {
+    fileprivate static func readTCP(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["head", "idle"]) else { return nil }
         var timeouts = streams
         timeouts.head = section.read("head", default: timeouts.head) { $0.duration(in: .timeouts) }
@@ -113,9 +113,9 @@ extension Listener.Timeouts {
 
 extension [Pool] {
     /// Marks the pools that TCP listeners route to.
-    mutating func expectStreams(of listeners: [Listener]) {
+    mutating func markTCPPools(of listeners: [Listener]) {
         for route in listeners.flatMap({ $0.streams ?? [] }) where indices.contains(route.pool) {
-            self[route.pool].tls?.carriesStreams = true
+            self[route.pool].tls?.carriesRawTCP = true
         }
     }
 }

@@ -6,7 +6,7 @@ extension Configuration.Log {
             field.choice(of: Level.allCases.map(\.rawValue)).flatMap(Level.init)
         }
         log.syslog = section.readOptional("syslog", Configuration.Syslog.read)
-        log.messageMax = section.readOptional("max_message_size") { $0.size(in: 1 << 10...1 << 20) }
+        log.maxMessageSize = section.readOptional("max_message_size") { $0.size(in: 1 << 10...1 << 20) }
         if let access = section.field("access") { log.readAccess(access) }
         if case .syslog = log.access { log.access = .syslog(log.syslog ?? Configuration.Syslog()) }
         return log
@@ -19,10 +19,10 @@ extension Configuration.Log {
             return
         }
         guard let section = Section(field, keys: ["to", "format", "redact"]) else { return }
-        let place = section.required("to", "the log destination, such as stdout or /var/log/apus/access.log")
-        access = place.flatMap(AccessDestination.read) ?? Self.defaults.access
+        let destination = section.required("to", "the log destination, such as stdout or /var/log/apus/access.log")
+        access = destination.flatMap(AccessDestination.read) ?? Self.defaults.access
         accessFormat = section.read("format", default: .json, AccessFormat.read)
-        redactsAccess = section.read("redact", default: true) { $0.boolean() }
+        redactsAccessLog = section.read("redact", default: true) { $0.boolean() }
     }
 }
 
@@ -65,9 +65,9 @@ extension Configuration.Log.AccessFormat {
         case "combined": return combined
         default: break
         }
-        let foreign = NginxLogVariables.found(in: text)
+        let foreign = NginxLogVariables.find(in: text)
         guard text.contains("${") else {
-            let near = NameSuggestion.of(text, among: ["json", "combined"]).map { "did you mean \(DiagnosticText.text($0))?" }
+            let near = NameSuggestion.closest(text, among: ["json", "combined"]).map { "did you mean \(DiagnosticText.quoted($0))?" }
             field.failExpecting(expected, remedy: foreign.first.map(Self.hint) ?? near)
             return nil
         }
@@ -76,22 +76,22 @@ extension Configuration.Log.AccessFormat {
             return nil
         }
         for variable in foreign {
-            field.warn("\(DiagnosticText.text(variable.written)) is taken literally; \(Self.hint(variable))")
+            field.warn("\(DiagnosticText.quoted(variable.written)) is taken literally; \(Self.hint(variable))")
         }
         let template = Template(text, isForLog: true)
         return isValid(template, at: field) ? .template(template) : nil
     }
 
     private static func hint(_ variable: (written: String, name: String)) -> String {
-        "write ${\(variable.name)} for \(DiagnosticText.line(variable.written))"
+        "write ${\(variable.name)} for \(DiagnosticText.sanitized(variable.written))"
     }
 
     private static func isValid(_ template: Template, at field: ConfigurationValue) -> Bool {
         let names = Template.LogVariable.allCases.map(\.rawValue) + Template.names.map(\.name)
         for name in template.unknownNames {
-            let near = NameSuggestion.of(name, among: names).map { "did you mean \(DiagnosticText.text($0))?" }
+            let near = NameSuggestion.closest(name, among: names).map { "did you mean \(DiagnosticText.quoted($0))?" }
             let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
-            field.fail("\(DiagnosticText.text("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")")
+            field.fail("\(DiagnosticText.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")")
         }
         field.checkMaps(in: template)
         for case .value(.group(let group), _) in template.parts {
@@ -114,11 +114,11 @@ private enum NginxLogVariables {
     ]
 
     /// Returns the foreign variables in a string, each with its Apus name.
-    static func found(in text: String) -> [(written: String, name: String)] {
+    static func find(in text: String) -> [(written: String, name: String)] {
         let own = text.matches(of: #/\$([a-z0-9_]+)/#).compactMap { match -> (String, String)? in
             names[String(match.output.1)].map { (String(match.output.0), $0) }
         }
-        let others = VariableSynonyms.found(in: text, hasGroups: false)
+        let others = VariableSynonyms.find(in: text, hasGroups: false)
         return own + others.filter { other in !own.contains { $0.0 == other.written } }
     }
 }

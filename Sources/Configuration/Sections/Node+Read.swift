@@ -10,7 +10,7 @@ extension Configuration.NodeSettings {
             host: section.readOptional("host", readHost),
             zone: section.readOptional("zone") { $0.name() },
             threads: section.readOptional("threads") { field in
-                if field.isWord("auto") { return nil }
+                if field.isKeyword("auto") { return nil }
                 guard field.value.scalar.flatMap(Quantity.integer) != nil else {
                     field.failExpecting("auto or \(threadsRange.lowerBound) to \(threadsRange.upperBound)")
                     return nil

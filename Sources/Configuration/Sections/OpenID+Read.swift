@@ -9,22 +9,22 @@ extension Route.OIDC {
             return nil
         }
         let hasOwnClient = outer == nil || clientKeys.contains { section.field($0) != nil }
-        var signIn = hasOwnClient ? readClient(section).map { Self(client: $0) } : outer
+        var settings = hasOwnClient ? readClient(section).map { Self(client: $0) } : outer
         let allowed = section.field("allow")?.list(of: "conditions", limit: 64).compactMap(AllowRule.read)
         let groupsClaim = section.readOptional("groups_claim") {
             $0.text(expecting: "the name of a claim, such as groups")
         }
         let headers = section.field("claim_headers")?.claimHeaders()
-        if hasOwnClient, allowed == nil, outer?.allowed.isEmpty == false {
+        if hasOwnClient, allowed == nil, outer?.allowRules.isEmpty == false {
             field.warn(
                 "admits every user of the provider, because a route with its own client does not inherit the listener's "
                     + "allow; repeat allow here, or move it from the listener to the routes that need it"
             )
         }
-        if let allowed { signIn?.allowed = allowed }
-        if let groupsClaim { signIn?.groupsClaim = groupsClaim }
-        if let headers { signIn?.claimHeaders = headers }
-        return signIn
+        if let allowed { settings?.allowRules = allowed }
+        if let groupsClaim { settings?.groupsClaim = groupsClaim }
+        if let headers { settings?.claimHeaders = headers }
+        return settings
     }
 
     private static func readClient(_ section: Section) -> Client? {
@@ -34,9 +34,9 @@ extension Route.OIDC {
         let id = section.required("client_id", "the client ID registered with the provider")?.text()
         var client = Client(issuer: issuer ?? "", id: id ?? "")
         client.secret = section.readOptional("client_secret") {
-            $0.hiddenText(expecting: "a secret such as ${file:PATH}")
+            $0.secretText(expecting: "a secret such as ${file:PATH}")
         }
-        client.authorities = section.readOptional("ca") { $0.authorities() }
+        client.caFile = section.readOptional("ca") { $0.caFile() }
         if let scopes = section.field("scopes")?.list(of: "scopes", limit: 64) {
             let names = scopes.compactMap { $0.text(expecting: "a scope such as email") }
             // Providers document scopes as one space-separated string.
@@ -44,12 +44,12 @@ extension Route.OIDC {
                 ["openid"] + names.flatMap { $0.split(separator: " ").map(String.init) }.filter { $0 != "openid" }
         }
         client.path = section.read("path", default: client.path) { field in
-            Route.Path.matched(field).map { $0.hasSuffix("/") ? String($0.dropLast()) : $0 }
+            Route.Path.readMatchPath(field).map { $0.hasSuffix("/") ? String($0.dropLast()) : $0 }
         }
-        client.lifetime = section.read("session", default: client.lifetime) {
+        client.sessionLifetime = section.read("session", default: client.sessionLifetime) {
             $0.duration(in: .seconds(1) ... .seconds(90 * 86_400))
         }
-        client.signedOut = section.readOptional("post_logout_url") { $0.webURL(expecting: "the URL of a page")?.text }
+        client.postLogoutURL = section.readOptional("post_logout_url") { $0.webURL(expecting: "the URL of a page")?.text }
         return issuer == nil || id == nil ? nil : client
     }
 
@@ -57,7 +57,7 @@ extension Route.OIDC {
         guard let url = field.webURL(expecting: "the URL of a provider, such as https://login.example.com") else {
             return nil
         }
-        if !url.isSecure, !url.address.isOfThisHost {
+        if !url.isSecure, !url.address.isLocalOnly {
             field.fail("must begin with https://, since it receives secrets and supplies signing keys")
         } else if url.target.contains("?") || url.target.contains("/.well-known/") {
             field.fail("must be just the issuer URL; remove the query, and /.well-known/openid-configuration")
@@ -67,21 +67,21 @@ extension Route.OIDC {
 
     /// Reports conflicts between the listeners' OIDC settings and the rest of the file.
     static func check(_ listeners: [(listener: Listener, field: ConfigurationValue)], cluster: Configuration.Cluster?) {
-        for (listener, field) in listeners where listener.hasOpenID {
+        for (listener, field) in listeners where listener.hasOIDC {
             if cluster?.security == .insecure {
                 field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
             }
-            if let path = sharedPath(among: listener.routes) {
+            if let path = conflictingCallbackPath(among: listener.routes) {
                 field.fail("two openid issuers share \(path)/callback on one host; give one another path")
             }
         }
     }
 
     /// A callback path that two providers share on one host, which enables mix-up attacks (RFC 9700 section 4.4.2).
-    private static func sharedPath(among routes: [Route]) -> String? {
+    private static func conflictingCallbackPath(among routes: [Route]) -> String? {
         var hostsOfClients: [Client: Set<Route.Host?>] = [:]
         for route in routes {
-            guard let client = route.openID?.client else { continue }
+            guard let client = route.oidc?.client else { continue }
             // Nil stands for all hosts.
             let hosts: [Route.Host?] = route.match.hosts
             hostsOfClients[client, default: []].formUnion(hosts.isEmpty ? [nil] : hosts)
@@ -102,7 +102,7 @@ extension Route.OIDC {
 extension Route.OIDC.AllowRule {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["groups", "domains", "emails", "claims"]) else { return nil }
-        if field.names == [] { field.fail("would allow every user; name groups, domains, emails or claims") }
+        if field.mappingKeys == [] { field.fail("would allow every user; name groups, domains, emails or claims") }
         func texts(_ field: ConfigurationValue?, _ what: String) -> [String] {
             field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
         }
@@ -112,10 +112,10 @@ extension Route.OIDC.AllowRule {
         allowed.domains = texts(section.field("domains"), "domains").map { $0.lowercased() }
         if let wrong = allowed.domains.first(where: { !NameSyntax.isDomain($0) }) {
             section.field("domains")?.fail(
-                "\(DiagnosticText.text(wrong)) is not a valid domain; write what follows the @, such as example.com"
+                "\(DiagnosticText.quoted(wrong)) is not a valid domain; write what follows the @, such as example.com"
             )
         }
-        for claim in section.field("claims")?.named("claims, each with its values", limit: 64) ?? [] {
+        for claim in section.field("claims")?.namedEntries("claims, each with its values", limit: 64) ?? [] {
             allowed.claims[claim.name] = texts(claim.field, "values")
         }
         return allowed

@@ -29,7 +29,7 @@ extension Pool {
         pool.readBackends(section, supplied: list)
         pool.healthCheck = section.readOptional("health_check", HealthCheck.read)
         if pool.healthCheck?.port != nil, let local = pool.backends.first(where: \.isUnixSocket) {
-            section.field("health_check")?.fail("\(DiagnosticText.text(local.name)) is a Unix socket; remove port")
+            section.field("health_check")?.fail("\(DiagnosticText.quoted(local.name)) is a Unix socket; remove port")
         }
         pool.passiveHealth = section.field("passive_health").map(PassiveHealth.read) ?? .defaults
         pool.keepalive = section.read("keepalive", default: pool.keepalive) { $0.integer(in: keepaliveRange) }
@@ -45,7 +45,7 @@ extension Pool {
             field.choice(of: SendProxy.allCases.map(\.rawValue)).flatMap(SendProxy.init)
         }
         pool.tls = section.readOptional("tls") { [backends = pool.backends] in TLS.read($0, backends: backends) }
-        pool.warnOfNamelessCheck(section)
+        pool.warnOfCheckWithoutHost(section)
         pool.readProtocol(section)
         pool.maxConnections = section.readOptional("max_connections") { $0.integer(in: Backend.maxConnectionsRange) }
         pool.retries = section.readOptional("retries", RetrySettings.readPool)
@@ -59,8 +59,8 @@ extension Pool {
     }
 
     /// Warns if requests use their host for SNI, but the health check has no host.
-    private func warnOfNamelessCheck(_ section: Section) {
-        guard let tls = self.tls, tls.asksForHosts, tls.verifies, let check = self.healthCheck, check.port == nil else {
+    private func warnOfCheckWithoutHost(_ section: Section) {
+        guard let tls = self.tls, tls.usesRequestHostForSNI, tls.verifies, let check = self.healthCheck, check.port == nil else {
             return
         }
         if case .http(let request) = check.kind, request.host != nil { return }
@@ -74,7 +74,7 @@ extension Pool {
         let name = section.read("protocol", default: "http1") { $0.choice(of: ["http1", "h2", "auto"]) }
         self.isHTTP2 = name == "h2"
         self.tls?.wantsHTTP2 = name == "h2"
-        self.tls?.agreesOnProtocol = name == "auto"
+        self.tls?.negotiatesProtocol = name == "auto"
         if name == "auto", section.field("tls") == nil {
             section.field("protocol")?.fail("auto is negotiated by ALPN; add tls, or use http1 or h2")
         }

@@ -18,7 +18,7 @@ struct PoolNames {
     }
 
     /// Creates a table for a fragment's pools, numbered from `first`.
-    init(ofPart names: [String], first: Int) {
+    init(forFragment names: [String], first: Int) {
         pools = []
         self.names = names
         indices = Dictionary(zip(names, first...), uniquingKeysWith: { first, _ in first })
@@ -27,12 +27,12 @@ struct PoolNames {
 
     private var list: String {
         if names.isEmpty { return "none" }
-        let list = names.prefix(Self.shownLimit).map(DiagnosticText.line).joined(separator: ", ")
+        let list = names.prefix(Self.shownLimit).map(DiagnosticText.sanitized).joined(separator: ", ")
         return names.count > Self.shownLimit ? "\(list), ..." : list
     }
 
     /// The target for a `pool` that contains variables; nil for a plain name.
-    func named(by field: ConfigurationValue) -> Route.Target? {
+    func mappedTarget(by field: ConfigurationValue) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)
         field.checkNames(in: template)
@@ -50,7 +50,7 @@ struct PoolNames {
         if let index = indices[name] { return index }
         if areKnown {
             let hint = field.report.hint(for: name, among: names, otherwise: "pools are \(list)")
-            field.fail("no pool is named \(DiagnosticText.text(name))\(hint)")
+            field.fail("no pool is named \(DiagnosticText.quoted(name))\(hint)")
         }
         return nil
     }

@@ -16,7 +16,7 @@ extension Route.QueryChange {
             return .whole(text)
         }
         guard let section = Section(field, keys: ["set", "remove"]) else { return nil }
-        let set = section.field("set")?.named("names and values of parameters", limit: parameterLimit) ?? []
+        let set = section.field("set")?.namedEntries("names and values of parameters", limit: parameterLimit) ?? []
         let removed = section.field("remove")?.list(of: "names of parameters", limit: parameterLimit) ?? []
         if set.isEmpty, removed.isEmpty { field.fail("changes nothing; give it set or remove, or delete it") }
         return .parameters(

@@ -16,10 +16,10 @@ extension Pool.RemoteList {
         var list = Self(url: url?.text ?? "")
         list.interval = section.read("interval", default: list.interval) { $0.duration(in: intervalRange) }
         list.timeout = section.read("timeout", default: list.timeout) { $0.duration(in: .timeouts) }
-        list.sizeMax = section.read("max_size", default: list.sizeMax) { $0.size(in: sizeRange) }
-        list.headers = section.read("headers", default: []) { $0.headerLines(for: .fetch) }
+        list.maxSize = section.read("max_size", default: list.maxSize) { $0.size(in: sizeRange) }
+        list.headers = section.read("headers", default: []) { $0.headerLines(for: .listFetch) }
         list.tls = section.read("tls", default: list.tls) { Pool.TLS.read($0, backends: []) }
-        if list.tls.asksForHosts {
+        if list.tls.usesRequestHostForSNI {
             section.field("tls")?.fail("a list has one server; remove server_name, or name that server")
         }
         guard section.field("url") != nil else {
@@ -36,7 +36,7 @@ extension Pool.RemoteList {
 
 extension Pool {
     /// Gives unique names to lists whose URLs differ only in query values.
-    mutating func nameRemoteLists() {
+    mutating func disambiguateRemoteListNames() {
         var counts: [String: Int] = [:]
         for (index, source) in sources.enumerated() {
             guard case .url(var list) = source.kind else { continue }

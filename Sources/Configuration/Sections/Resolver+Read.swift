@@ -58,6 +58,6 @@ extension ConfigurationValue {
         if let text = value.scalar, ScopedAddress(text) != nil {
             return .ip(text, port: 53)
         }
-        return endpoint(for: .asking)
+        return endpoint(for: .nameServer)
     }
 }

@@ -25,7 +25,7 @@ extension Route {
         if case .named = target { isCatchAll = false }
         var route = Route(match: match, target: target)
         route.readActions(section, pools: pools)
-        route.readAnswers(section)
+        route.readResponseSettings(section)
         route.checkTemplates(section)
         let own = AccessSettings(section, pools: pools, within: access)
         own.check(section, of: route)
@@ -43,9 +43,9 @@ extension Route {
         var match = Match()
         match.hosts = unique(section.field("host")?.list(of: "hosts", limit: listLimit), Host.read)
         match.path =
-            section.readOptional("path") { Path.matched($0).map(Path.exact) }
-            ?? section.readOptional("path_prefix") { Path.matched($0).map(Path.prefix(normalizing:)) }
-            ?? section.readOptional("path_regex") { $0.expression().map(Path.regex) }
+            section.readOptional("path") { Path.readMatchPath($0).map(Path.exact) }
+            ?? section.readOptional("path_prefix") { Path.readMatchPath($0).map(Path.prefix(normalizing:)) }
+            ?? section.readOptional("path_regex") { $0.regex().map(Path.regex) }
         match.methods = unique(section.field("methods")?.list(of: "methods", limit: listLimit), readMethod)
         match.headers = readNamed(section.field("headers"), what: "header", name: headerName)
         match.cookies = readNamed(section.field("cookies"), what: "cookie", name: cookieName)
@@ -62,7 +62,7 @@ extension Route {
         return (fields ?? []).compactMap { field in
             guard let value = read(field) else { return nil }
             guard seen.insert(value).inserted else {
-                field.fail("\(field.value.shown) is listed twice; keep one")
+                field.fail("\(field.value.displayText) is listed twice; keep one")
                 return nil
             }
             return value
@@ -86,7 +86,7 @@ extension Route {
 
     private static func readNamed(_ field: ConfigurationValue?, what: String, name: (String) -> String?) -> [NamedValue] {
         var seen: Set<String> = []
-        return (field?.named("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
+        return (field?.namedEntries("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
             let value = Value.read(entry.field)
             guard let name = name(entry.name) else {
                 entry.failName("not a valid \(what) name; use letters, digits and -")

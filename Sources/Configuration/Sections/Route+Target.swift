@@ -7,11 +7,11 @@ extension Route {
     static let targetKeys = ["pool", "pools", "split_key", "redirect", "respond", "files"]
 
     /// The key that makes the route respond locally; nil if it proxies to a backend.
-    var ownAnswer: String? {
+    var localResponseKey: String? {
         switch target {
         case .pool, .split, .named: nil
         case .redirect: "redirect"
-        case .respond(Self.missingFile) where self.files != nil: "files"
+        case .respond(Self.notFoundResponse) where self.files != nil: "files"
         case .respond: "respond"
         }
     }
@@ -28,21 +28,21 @@ extension Route {
         }
         var targets: [Target] = []
         if let field = section.field("pool") {
-            targets.append(pools.named(by: field) ?? .pool(pools.index(field) ?? 0))
+            targets.append(pools.mappedTarget(by: field) ?? .pool(pools.index(field) ?? 0))
         }
-        if let field = section.field("pools") { targets.append(.split(readShares(field, pools: pools), key: key)) }
+        if let field = section.field("pools") { targets.append(.split(readWeightedTargets(field, pools: pools), key: key)) }
         if let field = section.field("redirect") {
             targets.append(.redirect(Redirect.read(field, match: match) ?? Redirect()))
         }
         if let field = section.field("respond") { targets.append(.respond(DirectResponse.read(field) ?? DirectResponse())) }
         if targets.isEmpty {
-            guard section.field("files") == nil else { return .respond(missingFile) }
+            guard section.field("files") == nil else { return .respond(notFoundResponse) }
             _ = section.required("pool", "the route's target, unless it has pools, redirect, respond or files")
         }
         return targets.first ?? .pool(0)
     }
 
-    private static func readShares(_ list: ConfigurationValue, pools: PoolNames) -> [WeightedTarget] {
+    private static func readWeightedTargets(_ list: ConfigurationValue, pools: PoolNames) -> [WeightedTarget] {
         var seen: Set<Int> = []
         let fields = list.list(of: "pools with a weight each", limit: splitLimit)
         let shares = fields.compactMap { field -> WeightedTarget? in
@@ -55,7 +55,7 @@ extension Route {
             guard let named = section.required("pool", "which pool the weight is for"), let pool = pools.index(named)
             else { return nil }
             if !seen.insert(pool).inserted {
-                named.fail("\(named.value.shown) is listed twice; add the weights")
+                named.fail("\(named.value.displayText) is listed twice; add the weights")
             }
             return WeightedTarget(pool: pool, weight: weight)
         }
@@ -124,20 +124,20 @@ extension Route.DirectResponse {
 
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["status", "body", "headers"]) else { return nil }
-        var answer = Self()
-        answer.status = section.read("status", default: answer.status) { $0.integer(in: 200...599) }
-        answer.body = section.read("body", default: "") { field in
-            guard let text = field.hiddenText(expecting: "text") else { return nil }
+        var response = Self()
+        response.status = section.read("status", default: response.status) { $0.integer(in: 200...599) }
+        response.body = section.read("body", default: "") { field in
+            guard let text = field.secretText(expecting: "text") else { return nil }
             guard text.utf8.count <= bodyLimit else {
                 field.fail("must be at most \(bodyLimit) bytes long, got \(text.utf8.count)")
                 return nil
             }
-            if [204, 205, 304].contains(answer.status), !text.isEmpty {
-                field.fail("a \(answer.status) response has no body; remove it, or use another status")
+            if [204, 205, 304].contains(response.status), !text.isEmpty {
+                field.fail("a \(response.status) response has no body; remove it, or use another status")
             }
             return text
         }
-        answer.headers = section.read("headers", default: []) { $0.headerLines(for: .answer) }
-        return answer
+        response.headers = section.read("headers", default: []) { $0.headerLines(for: .directResponse) }
+        return response
     }
 }

@@ -29,7 +29,7 @@ extension Route {
         self.retries = section.readOptional("retries", RetrySettings.readRoute)
         self.upgrades = section.readOptional("upgrades") { $0.upgrades() }
         self.isTraced = section.read("traces", default: true) { $0.boolean() }
-        guard let own = ownAnswer else { return }
+        guard let own = localResponseKey else { return }
         let useful = ["response_headers", "traces", "ban"] + (self.files == nil ? [] : Self.fileKeys)
         for key in Self.actionKeys where !useful.contains(key) {
             section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
@@ -83,7 +83,7 @@ extension Route.Limits {
 
 extension Route.BodySize {
     static func read(_ field: ConfigurationValue) -> Self? {
-        if field.isWord("unlimited") { return .unlimited }
+        if field.isKeyword("unlimited") { return .unlimited }
         guard field.value.scalar.flatMap(Quantity.size) != nil else {
             let remedy = Quantity.sizeRemedy(field.value)
             field.failExpecting("unlimited or a size such as 512B, 64KiB, 1MiB or 1GiB", remedy: remedy)

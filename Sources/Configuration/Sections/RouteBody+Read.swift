@@ -11,33 +11,33 @@ extension Route.Body {
         let json = section.field("json_pointer")
         let form = section.field("form_field")
         if json != nil, form != nil { field.fail("json_pointer and form_field exclude each other; keep one") }
-        var place = Selector.whole
+        var selector = Selector.whole
         if let json {
             guard let pointer = readPointer(json) else { return nil }
-            place = .json(pointer: pointer)
+            selector = .json(pointer: pointer)
         } else if let form {
             guard let name = form.text(expecting: "the name of a form's field") else { return nil }
-            place = .form(name: name)
+            selector = .form(name: name)
         }
         let given = tests.filter { section.field($0) != nil }
         guard given.count == 1 else {
             field.fail("must have exactly one of equals, prefix, regex and present")
             return nil
         }
-        if place == .whole, let other = given.first, other != "regex" {
+        if selector == .whole, let other = given.first, other != "regex" {
             section.field(other)?.fail("needs json_pointer or form_field; a body as a whole is compared by regex")
             return nil
         }
-        guard let test = readTest(section, isJSON: json != nil, isWhole: place != .whole) else { return nil }
-        return Self(place: place, test: test, limit: limit)
+        guard let test = readTest(section, isJSON: json != nil, isFullMatch: selector != .whole) else { return nil }
+        return Self(selector: selector, test: test, limit: limit)
     }
 
-    private static func readTest(_ section: Section, isJSON: Bool, isWhole: Bool) -> Test? {
+    private static func readTest(_ section: Section, isJSON: Bool, isFullMatch: Bool) -> Test? {
         section.readOptional("equals") { field in
             if isJSON, case .plain(let text) = field.value, Self.isLiteral(text) { return .literal(text) }
-            let text = field.hiddenText(expecting: "a value")
-            if let expression = text.flatMap(PatternConversion.expression(forValue:)) {
-                field.warn("* is taken literally; write regex: \(DiagnosticText.text(expression)) instead of equals")
+            let text = field.secretText(expecting: "a value")
+            if let regex = text.flatMap(PatternConversion.regex(forValue:)) {
+                field.warn("* is taken literally; write regex: \(DiagnosticText.quoted(regex)) instead of equals")
             }
             return text.map(Test.text)
         }
@@ -49,7 +49,7 @@ extension Route.Body {
                 }
                 return .prefix(text)
             }
-            ?? section.readOptional("regex") { $0.expression(isWhole: isWhole).map(Test.regex) }
+            ?? section.readOptional("regex") { $0.regex(isFullMatch: isFullMatch).map(Test.regex) }
             ?? section.readOptional("present") { $0.boolean().map(Test.present) }
     }
 

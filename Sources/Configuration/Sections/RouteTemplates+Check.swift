@@ -8,34 +8,34 @@ extension Route {
 
     /// Reports unknown names in templates, and variables in the syntax of other proxies.
     func checkTemplates(_ section: Section) {
-        let hasExpression = if case .regex = match.path { true } else { false }
+        let hasPathRegex = if case .regex = match.path { true } else { false }
         for key in Self.templateKeys {
-            for field in section.field(key)?.texts ?? [] {
+            for field in section.field(key)?.scalars ?? [] {
                 guard let text = field.value.scalar else { continue }
                 // In bodies and headers, `$1` may be a price.
-                let hasGroups = hasExpression || key == "redirect" || key == "rewrite"
-                for variable in VariableSynonyms.found(in: text, hasGroups: hasGroups) {
-                    field.warn("\(DiagnosticText.text(variable.written)) is taken literally; write ${\(variable.name)}")
+                let hasGroups = hasPathRegex || key == "redirect" || key == "rewrite"
+                for variable in VariableSynonyms.find(in: text, hasGroups: hasGroups) {
+                    field.warn("\(DiagnosticText.quoted(variable.written)) is taken literally; write ${\(variable.name)}")
                 }
-                Self.check(Template(text), at: field, hasExpression: hasExpression)
+                Self.check(Template(text), at: field, hasPathRegex: hasPathRegex)
             }
         }
     }
 
-    private static func check(_ template: Template, at field: ConfigurationValue, hasExpression: Bool) {
+    private static func check(_ template: Template, at field: ConfigurationValue, hasPathRegex: Bool) {
         for name in template.unknownNames {
             let hint = field.report.hint(
                 for: name,
                 among: Template.names.map(\.name),
                 otherwise: Template.nameRule + " and 1 to 99"
             )
-            field.warn("\(DiagnosticText.text("${\(name)}")) is not a known variable and is taken literally\(hint)")
+            field.warn("\(DiagnosticText.quoted("${\(name)}")) is not a known variable and is taken literally\(hint)")
         }
         field.checkMaps(in: template)
         var values = 0
         for case .value(let value, _) in template.parts {
             values += 1
-            if case .group(let group) = value, !hasExpression {
+            if case .group(let group) = value, !hasPathRegex {
                 field.warn("${\(group)} is always empty, because the route has no path_regex; add one with groups")
             }
         }
@@ -45,13 +45,13 @@ extension Route {
 
 extension ConfigurationValue {
     /// All scalars nested in the value, except secrets.
-    fileprivate var texts: [ConfigurationValue] {
+    fileprivate var scalars: [ConfigurationValue] {
         switch value {
         case .plain, .quoted: return [self]
         case .list(let trees):
-            return trees.enumerated().flatMap { child($0.element, path: "\(path)[\($0.offset)]").texts }
+            return trees.enumerated().flatMap { child($0.element, path: "\(path)[\($0.offset)]").scalars }
         case .mapping(let entries):
-            return entries.flatMap { child($0.tree, path: DiagnosticText.path(path, key: $0.key)).texts }
+            return entries.flatMap { child($0.tree, path: DiagnosticText.path(path, key: $0.key)).scalars }
         case .secret, .invalid: return []
         }
     }

@@ -68,7 +68,7 @@ extension Route.Path {
 
     /// Parses a replacement path, which may contain request variables.
     static func template(_ field: ConfigurationValue) -> String? {
-        guard let text = field.text(expecting: "a path such as /v1"), text.hasPrefix("${"), Template(text).hasValues
+        guard let text = field.text(expecting: "a path such as /v1"), text.hasPrefix("${"), Template(text).hasVariables
         else {
             return self.text(field)
         }
@@ -79,7 +79,7 @@ extension Route.Path {
     }
 
     /// Parses a path to match against, rejecting paths that can never match.
-    static func matched(_ field: ConfigurationValue) -> String? {
+    static func readMatchPath(_ field: ConfigurationValue) -> String? {
         guard let text = self.text(field) else { return nil }
         let expected = "a path such as /v1"
         if text.contains(";") {
@@ -113,26 +113,26 @@ extension Route.Value {
     /// Reads a condition on a value: the value itself, or a mapping with one of `exact`, `prefix`, `regex`, `present`.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping(let entries) = field.value else {
-            return field.wholeText(expecting: "a value, or one of exact, prefix, regex and present").map(Self.exact)
+            return field.exactMatchText(expecting: "a value, or one of exact, prefix, regex and present").map(Self.exact)
         }
         guard let section = Section(field, keys: ["exact", "prefix", "regex", "present"]) else { return nil }
         guard entries.count == 1 else {
             field.fail("must have exactly one of exact, prefix, regex and present")
             return nil
         }
-        return section.readOptional("exact") { $0.wholeText(expecting: "a value").map(Self.exact) }
+        return section.readOptional("exact") { $0.exactMatchText(expecting: "a value").map(Self.exact) }
             ?? section.readOptional("prefix") { field in
                 guard let text = field.matchedText(expecting: "a prefix") else { return nil }
                 guard !text.isEmpty else {
                     field.fail("must not be empty; {present: true} matches any value")
                     return nil
                 }
-                if PatternConversion.expression(forValue: text) != nil {
+                if PatternConversion.regex(forValue: text) != nil {
                     field.warn("* is taken literally; a prefix needs none, so leave it out")
                 }
                 return .prefix(text)
             }
-            ?? section.readOptional("regex") { $0.expression().map(Self.regex) }
+            ?? section.readOptional("regex") { $0.regex().map(Self.regex) }
             ?? section.readOptional("present") { $0.boolean().map(Self.present) }
     }
 }
@@ -142,44 +142,44 @@ extension ConfigurationValue {
     private static let matchLimit = 4_096
 
     /// Parses a value for an exact match.
-    fileprivate func wholeText(expecting expected: String) -> String? {
+    fileprivate func exactMatchText(expecting expected: String) -> String? {
         let text = matchedText(expecting: expected)
         // A hint would show the secret text.
         if case .secret = value { return text }
-        if let expression = text.flatMap(PatternConversion.expression(forValue:)) {
-            warn("* is taken literally; write {regex: \(DiagnosticText.text(expression))}")
+        if let expression = text.flatMap(PatternConversion.regex(forValue:)) {
+            warn("* is taken literally; write {regex: \(DiagnosticText.quoted(expression))}")
         }
         return text
     }
 
     /// Parses a match value, rejecting control characters, which no request may contain.
     fileprivate func matchedText(expecting expected: String) -> String? {
-        guard let text = hiddenText(expecting: expected) else { return nil }
+        guard let text = secretText(expecting: expected) else { return nil }
         guard NameSyntax.isPrintable(text) else {
             fail("never matches, because requests have no control characters in values; remove them")
             return nil
         }
-        return isShort(text) ? text : nil
+        return isWithinLengthLimit(text) ? text : nil
     }
 
     /// Parses a regex and queues it for validation.
     ///
     /// `isFullMatch` says whether it must match the whole value.
-    func expression(isWhole: Bool = true) -> String? {
+    func regex(isFullMatch: Bool = true) -> String? {
         guard let text = text(expecting: "a regular expression (PCRE2)") else { return nil }
         guard !text.isEmpty else {
             fail("must be a regular expression (PCRE2), got \"\"; it would match nothing but empty text")
             return nil
         }
-        guard isShort(text) else { return nil }
-        if isWhole, let whole = PatternConversion.wholeForm(of: text) {
-            warn("a regex must match the whole value; write \(DiagnosticText.text(whole))")
+        guard isWithinLengthLimit(text) else { return nil }
+        if isFullMatch, let whole = PatternConversion.fullMatchForm(of: text) {
+            warn("a regex must match the whole value; write \(DiagnosticText.quoted(whole))")
         }
-        report.expect(expression: text, at: self)
+        report.deferCheck(regex: text, at: self)
         return text
     }
 
-    private func isShort(_ text: String) -> Bool {
+    private func isWithinLengthLimit(_ text: String) -> Bool {
         if text.utf8.count > Self.matchLimit {
             fail("must be at most \(Self.matchLimit) bytes long, got \(text.utf8.count)")
             return false

@@ -4,24 +4,24 @@ extension Route.Files {
 
     /// Parses `files`: a directory path, or a mapping with options.
     static func read(_ field: ConfigurationValue) -> Self? {
-        if field.value.scalar != nil { return folder(field).map { Self(folder: $0) } }
+        if field.value.scalar != nil { return directory(field).map { Self(directory: $0) } }
         let keys = ["directory", "index", "try", "precompressed", "hidden", "types"]
         guard let section = Section(field, keys: keys) else { return nil }
-        guard let path = section.required("directory", "whose files are served").flatMap(folder) else { return nil }
-        var files = Self(folder: path)
+        guard let path = section.required("directory", "whose files are served").flatMap(directory) else { return nil }
+        var files = Self(directory: path)
         files.index = section.read("index", default: files.index) { field in
             field.list(of: "index file names", limit: nameLimit).compactMap(readName)
         }
-        files.places = section.read("try", default: files.places) { field in
-            field.list(of: "paths below the directory", limit: nameLimit).compactMap(readPlace)
+        files.tryPaths = section.read("try", default: files.tryPaths) { field in
+            field.list(of: "paths below the directory", limit: nameLimit).compactMap(readTryPath)
         }
         files.isPrecompressed = section.read("precompressed", default: false) { $0.boolean() }
-        files.showsHidden = section.read("hidden", default: false) { $0.boolean() }
+        files.servesDotfiles = section.read("hidden", default: false) { $0.boolean() }
         files.types = section.read("types", default: [:], readTypes)
         return files
     }
 
-    private static func folder(_ field: ConfigurationValue) -> String? {
+    private static func directory(_ field: ConfigurationValue) -> String? {
         let expected = "the absolute path of a directory"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/"), NameSyntax.isPrintable(text) else {
@@ -33,7 +33,7 @@ extension Route.Files {
             field.fail("would expose all files on the host; name the directory to serve")
             return nil
         }
-        field.report.expect(file: .folder(path), at: field)
+        field.report.deferCheck(file: .directory(path), at: field)
         return path
     }
 
@@ -46,22 +46,22 @@ extension Route.Files {
         return name
     }
 
-    private static func readPlace(_ field: ConfigurationValue) -> String? {
+    private static func readTryPath(_ field: ConfigurationValue) -> String? {
         let expected = "a path below the directory such as ${path}, ${path}.html or /index.html"
-        guard let place = field.text(expecting: expected) else { return nil }
-        let fixed = place.split(separator: path, omittingEmptySubsequences: false)
-        guard place.hasPrefix("/") || place.hasPrefix(path), fixed.count <= 2, NameSyntax.isPrintable(place),
+        guard let tryPath = field.text(expecting: expected) else { return nil }
+        let fixed = tryPath.split(separator: pathVariable, omittingEmptySubsequences: false)
+        guard tryPath.hasPrefix("/") || tryPath.hasPrefix(pathVariable), fixed.count <= 2, NameSyntax.isPrintable(tryPath),
             !fixed.contains(where: { $0.contains("${") || $0.split(separator: "/").contains("..") })
         else {
             field.failExpecting(expected)
             return nil
         }
-        return place
+        return tryPath
     }
 
     private static func readTypes(_ field: ConfigurationValue) -> [String: String] {
         var types: [String: String] = [:]
-        for entry in field.named("extensions with a media type each", limit: typeLimit) {
+        for entry in field.namedEntries("extensions with a media type each", limit: typeLimit) {
             guard let type = entry.field.text(expecting: "a media type such as text/css") else { continue }
             let isVisible = type.unicodeScalars.allSatisfy { (0x20...0x7E).contains($0.value) }
             guard type.contains("/"), isVisible, !type.hasPrefix(" "), !type.hasSuffix(" ") else {

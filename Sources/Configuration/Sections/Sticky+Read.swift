@@ -90,7 +90,7 @@ extension ConfigurationValue {
     /// Parses the absolute path of a key file created by `apus keygen`.
     fileprivate func sharedKeys() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
-        report.expect(file: .sharedKeys(path), at: self)
+        report.deferCheck(file: .sharedKeys(path), at: self)
         return path
     }
 

@@ -1,6 +1,6 @@
 extension Configuration.Syslog {
     /// The maximum length of APP-NAME (RFC 5424 section 6).
-    private static let tagMax = 48
+    private static let maxTagLength = 48
 
     /// Parses an address, or a mapping with all options.
     static func read(_ field: ConfigurationValue) -> Self? {
@@ -26,9 +26,9 @@ extension Configuration.Syslog {
     }
 
     private static func readTag(_ field: ConfigurationValue) -> String? {
-        let expected = "a name of up to \(tagMax) printable ASCII characters without spaces, such as apus"
+        let expected = "a name of up to \(maxTagLength) printable ASCII characters without spaces, such as apus"
         guard let tag = field.text(expecting: expected) else { return nil }
-        guard !tag.isEmpty, tag.utf8.count <= tagMax, tag.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
+        guard !tag.isEmpty, tag.utf8.count <= maxTagLength, tag.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
             field.failExpecting(expected)
             return nil
         }

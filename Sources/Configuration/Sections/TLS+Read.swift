@@ -10,14 +10,14 @@ extension Listener.TLS {
     ///
     /// `routed` lists its routes' hosts; the dynamic `sources` may add more.
     static func read(_ field: ConfigurationValue, routed: [Route.Host], sources: Set<FragmentSource> = []) -> Self? {
-        let isOpen = !sources.isEmpty
-        if field.isWord("auto") {
-            let names = readAutomatic(field, routed: routed.certifiable, isOpen: isOpen)
+        let acceptsDynamicRoutes = !sources.isEmpty
+        if field.isKeyword("auto") {
+            let names = readAutomatic(field, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes)
             return Self(
                 certificates: [],
-                automatic: names,
-                followsRoutes: true,
-                minimum: .version12,
+                acmeNames: names,
+                ordersForRouteHosts: true,
+                minimumVersion: .version12,
                 ciphers: TLSCiphers.intermediate,
                 handshakes: .defaults
             )
@@ -29,24 +29,24 @@ extension Listener.TLS {
         ]
         guard let section = Section(field, keys: keys) else { return nil }
         let auto = section.field("auto")
-        let automatic = auto.map { readAutomatic($0, routed: routed.certifiable, isOpen: isOpen) } ?? []
-        let followsRoutes = auto.map(Self.meansRoutes) ?? false
+        let automatic = auto.map { readAutomatic($0, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes) } ?? []
+        let followsRoutes = auto.map(Self.usesRouteHosts) ?? false
         let purpose = "a listener with tls needs at least one, such as {certificate: FILE, key: FILE}, or auto"
-        let needsFiles = automatic.isEmpty && !(followsRoutes && isOpen) && !sources.contains(.kubernetes)
+        let needsFiles = automatic.isEmpty && !(followsRoutes && acceptsDynamicRoutes) && !sources.contains(.kubernetes)
         let files = needsFiles ? section.required("certificates", purpose) : section.field("certificates")
         let list = files?.list(of: "certificates", limit: certificateLimit)
         let minimum = section.read("minimum_version", default: MinimumTLSVersion.version12, MinimumTLSVersion.read)
         var tls = Self(
             certificates: (list ?? []).compactMap(CertificateFiles.read),
-            automatic: automatic,
-            followsRoutes: followsRoutes,
-            minimum: minimum,
+            acmeNames: automatic,
+            ordersForRouteHosts: followsRoutes,
+            minimumVersion: minimum,
             ciphers: TLSCiphers.read(section, minimum: minimum),
             clientCertificates: section.readOptional("client_certificates", Listener.ClientCertificates.read),
             hsts: section.readOptional("hsts", Listener.HSTS.read),
             handshakes: section.read("handshakes", default: .defaults, Listener.Handshakes.read)
         )
-        tls.refusesUnknownNames = section.read("strict_sni", default: false) { $0.boolean() }
+        tls.rejectsUnknownNames = section.read("strict_sni", default: false) { $0.boolean() }
         let protocols = section.field("alpn")?.list(of: "protocols", limit: protocolLimit)
         tls.protocols = (protocols ?? []).compactMap(StreamRoute.readProtocol)
         return tls
@@ -68,15 +68,15 @@ extension Listener.ClientCertificates {
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["ca", "crl", "mode", "verify_depth"]) else { return nil }
         let mode = section.read("mode", default: "required") { $0.choice(of: ["required", "optional"]) }
-        let authorities = section.required("ca", "the CA file that verifies client certificates")
-        guard let path = authorities?.authorities() else { return nil }
+        let caField = section.required("ca", "the CA file that verifies client certificates")
+        guard let path = caField?.caFile() else { return nil }
         let revocations = section.readOptional("crl") { field in
             let list = field.absolutePath(of: "a file")
-            if let list { field.report.expect(file: .revocations(list, authorities: path), at: field) }
+            if let list { field.report.deferCheck(file: .crlFile(list, caFile: path), at: field) }
             return list
         }
         let depth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
-        return Self(authorities: path, revocations: revocations, areRequired: mode == "required", depth: depth)
+        return Self(caFile: path, crlFile: revocations, areRequired: mode == "required", verifyDepth: depth)
     }
 }
 
@@ -126,15 +126,15 @@ extension Pool.TLS {
         guard let section = Section(field, keys: keys) else { return nil }
         var tls = Self.defaults
         tls.verifies = section.read("verify", default: tls.verifies) { $0.boolean() }
-        tls.authorities = section.readOptional("ca") { $0.authorities() }
-        tls.depth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
+        tls.caFile = section.readOptional("ca") { $0.caFile() }
+        tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
         if section.field("ca") == nil {
             section.field("verify_depth")?.fail("requires a CA file; add ca, or remove verify_depth")
         }
-        tls.asksForHosts = section.field("server_name")?.isWord("${host}") == true
-        if !tls.asksForHosts { tls.serverName = section.readOptional("server_name", readServerName) }
-        tls.minimum = section.read("minimum_version", default: tls.minimum, MinimumTLSVersion.read)
-        tls.ciphers = TLSCiphers.read(section, minimum: tls.minimum)
+        tls.usesRequestHostForSNI = section.field("server_name")?.isKeyword("${host}") == true
+        if !tls.usesRequestHostForSNI { tls.serverName = section.readOptional("server_name", readServerName) }
+        tls.minimumVersion = section.read("minimum_version", default: tls.minimumVersion, MinimumTLSVersion.read)
+        tls.ciphers = TLSCiphers.read(section, minimum: tls.minimumVersion)
         if let weak = tls.ciphers.first(where: { !TLSCiphers.isForwardSecret($0) }) {
             section.field("ciphers")?.warn(
                 "\(weak) has no forward secrecy; use it only for servers that support nothing better"
@@ -144,10 +144,10 @@ extension Pool.TLS {
         if !tls.verifies {
             section.field("ca")?.fail("is unused with verify: false; remove one of them")
         }
-        let isNameless = backends.first(where: \.isUnixSocket)
-        if tls.verifies, section.field("server_name") == nil, let isNameless {
+        let unixBackend = backends.first(where: \.isUnixSocket)
+        if tls.verifies, section.field("server_name") == nil, let unixBackend {
             field.fail(
-                "needs server_name, since \(DiagnosticText.text(isNameless.name)) has neither a host name nor an IP address"
+                "needs server_name, since \(DiagnosticText.quoted(unixBackend.name)) has neither a host name nor an IP address"
             )
         }
         return tls
@@ -169,8 +169,8 @@ extension CertificateFiles {
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             guard let path = field.absolutePath(of: "a file with a certificate and its key") else { return nil }
-            field.report.expect(file: .certificate(path), at: field)
-            field.report.expect(file: .key(path, certificate: path), at: field)
+            field.report.deferCheck(file: .certificate(path), at: field)
+            field.report.deferCheck(file: .key(path, certificate: path), at: field)
             return Self(certificate: path, key: path)
         }
         guard let section = Section(field, keys: ["certificate", "key"]),
@@ -188,9 +188,9 @@ extension CertificateFiles {
         guard let path = certificate.absolutePath(of: "a file") else { return nil }
         let key = section.field("key")
         let keyPath = key.map { $0.absolutePath(of: "a file") } ?? path
-        certificate.report.expect(file: .certificate(path), at: certificate)
+        certificate.report.deferCheck(file: .certificate(path), at: certificate)
         guard let keyPath else { return nil }
-        certificate.report.expect(file: .key(keyPath, certificate: path), at: key ?? certificate)
+        certificate.report.deferCheck(file: .key(keyPath, certificate: path), at: key ?? certificate)
         return Self(certificate: path, key: keyPath)
     }
 }
@@ -208,9 +208,9 @@ extension ClosedRange<Int> {
 
 extension ConfigurationValue {
     /// Parses the absolute path of a CA file.
-    func authorities() -> String? {
+    func caFile() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
-        report.expect(file: .authorities(path), at: self)
+        report.deferCheck(file: .caFile(path), at: self)
         return path
     }
 }

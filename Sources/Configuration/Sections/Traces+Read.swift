@@ -12,8 +12,8 @@ extension TracingSettings {
         let url = section.required("to", purpose).flatMap(readURL)
         var traces = Self(url: url ?? "")
         traces.sample = section.read("sample", default: Sampling(), Sampling.read)
-        traces.headers = section.read("headers", default: []) { $0.headerLines(for: .export) }
-        traces.authorities = section.readOptional("ca") { $0.authorities() }
+        traces.headers = section.read("headers", default: []) { $0.headerLines(for: .traceExport) }
+        traces.caFile = section.readOptional("ca") { $0.caFile() }
         traces.attributes = section.read("attributes", default: [:], readAttributes)
         traces.queueSize = section.read("queue", default: traces.queueSize) { $0.size(in: 1 << 20...1 << 30) }
         return url == nil ? nil : traces
@@ -21,7 +21,7 @@ extension TracingSettings {
 
     private static func readAttributes(_ field: ConfigurationValue) -> [String: String]? {
         var attributes: [String: String] = [:]
-        for entry in field.named("names and values, such as deployment.environment.name", limit: attributeLimit) {
+        for entry in field.namedEntries("names and values, such as deployment.environment.name", limit: attributeLimit) {
             guard !entry.name.isEmpty, NameSyntax.isPrintable(entry.name) else {
                 entry.failName("must be the name of an attribute, such as deployment.environment.name")
                 continue
@@ -52,11 +52,11 @@ extension TracingSettings.Sampling {
     static func read(_ field: ConfigurationValue) -> Self? {
         var sample = Self()
         guard case .mapping = field.value else {
-            sample.share = readShare(field)
+            sample.ratePerMillion = readRate(field)
             return sample
         }
         guard let section = Section(field, keys: ["share", "header", "parent"]) else { return nil }
-        sample.share = section.readOptional("share", readShare)
+        sample.ratePerMillion = section.readOptional("share", readRate)
         sample.header = section.readOptional("header") { field in
             let expected = "a request header, such as x-trace"
             guard let name = field.text(expecting: expected) else { return nil }
@@ -72,14 +72,14 @@ extension TracingSettings.Sampling {
         return sample
     }
 
-    private static func readShare(_ field: ConfigurationValue) -> Int? {
+    private static func readRate(_ field: ConfigurationValue) -> Int? {
         let expected = "a rate of 0% to 100%, such as 10% or 0.1%"
         guard let text = field.value.scalar else {
             field.failExpecting(expected)
             return nil
         }
-        guard text.hasSuffix("%"), let share = millionths(text.dropLast()), share <= 1_000_000 else {
-            let isNumber = millionths(text[...]).map { $0 <= 1_000_000 } ?? false
+        guard text.hasSuffix("%"), let share = partsPerMillion(text.dropLast()), share <= 1_000_000 else {
+            let isNumber = partsPerMillion(text[...]).map { $0 <= 1_000_000 } ?? false
             field.failExpecting(expected, remedy: isNumber ? "write \(text)% for a percentage" : nil)
             return nil
         }
@@ -87,9 +87,9 @@ extension TracingSettings.Sampling {
     }
 
     /// Converts a percentage with up to four decimals to parts per million.
-    private static func millionths(_ text: Substring) -> Int? {
+    private static func partsPerMillion(_ text: Substring) -> Int? {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
-        guard parts.count <= 2, let whole = Quantity.natural(parts[0]), whole <= 1_000 else { return nil }
+        guard parts.count <= 2, let whole = Quantity.unsignedInteger(parts[0]), whole <= 1_000 else { return nil }
         guard parts.count == 2 else { return whole * 10_000 }
         let decimals = parts[1]
         guard (1...4).contains(decimals.utf8.count), decimals.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else {
@@ -103,7 +103,7 @@ extension TracingSettings.Sampling {
 extension Listener {
     /// Parses whether the listener's requests are traced, and how they are sampled.
     mutating func readTraces(_ field: ConfigurationValue?) {
-        switch field?.value.truth {
+        switch field?.value.boolValue {
         case false?: sample = nil
         case true?: sample = TracingSettings.Sampling()
         case nil: sample = field.flatMap(TracingSettings.Sampling.read) ?? TracingSettings.Sampling()
@@ -113,7 +113,7 @@ extension Listener {
     /// Returns the listener with unset sampling settings taken from `traces`; tracing is off without that section.
     func traced(by traces: TracingSettings?) -> Self {
         var listener = self
-        listener.sample = traces.flatMap { traces in self.sample?.before(traces.sample) }
+        listener.sample = traces.flatMap { traces in self.sample?.inheriting(traces.sample) }
         return listener
     }
 }

@@ -3,7 +3,7 @@ extension ConfigurationValue {
     private static let upgradeLimit = 16
     private static let expectedUpgrade = "a protocol such as websocket"
     /// HTTP itself, and protocols that carry it: requests inside such a connection would bypass routes and limits.
-    private static let smugglers: Set<String> = ["h2c", "h2", "http", "tls"]
+    private static let smugglingProtocols: Set<String> = ["h2c", "h2", "http", "tls"]
 
     /// Reads `upgrades`: `off`, a protocol or a list of them; in lower case.
     func upgrades() -> [String]? {
@@ -11,7 +11,7 @@ extension ConfigurationValue {
         var names: [String] = []
         for field in list(of: "protocols such as websocket", limit: Self.upgradeLimit) {
             guard let name = field.upgrade() else { continue }
-            if names.contains(name) { field.fail("\(field.value.shown) is listed twice; keep one") }
+            if names.contains(name) { field.fail("\(field.value.displayText) is listed twice; keep one") }
             names.append(name)
         }
         return names
@@ -25,7 +25,7 @@ extension ConfigurationValue {
             failExpecting(Self.expectedUpgrade)
             return nil
         }
-        guard !Self.smugglers.contains(parts[0]) else {
+        guard !Self.smugglingProtocols.contains(parts[0]) else {
             fail("\(name) would let requests bypass the routes; remove it")
             return nil
         }

@@ -6,13 +6,13 @@ extension ValueMap {
 
     /// Reads `maps`, whose names are known already.
     static func readAll(_ field: ConfigurationValue?) -> [ValueMap] {
-        let entries = field?.named("maps", limit: mapLimit) ?? []
+        let entries = field?.namedEntries("maps", limit: mapLimit) ?? []
         let maps = entries.map { (entry: $0, map: read($0)) }
         let known = Dictionary(maps.map { ($0.map.name, $0.map) }, uniquingKeysWith: { first, _ in first })
         for (entry, map) in maps {
-            guard let circle = map.circle(among: known) else { continue }
-            let way = circle.joined(separator: " needs ")
-            entry.failName("has a circular reference: \(way); give one another key or value")
+            guard let cycle = map.cycle(among: known) else { continue }
+            let chain = cycle.joined(separator: " needs ")
+            entry.failName("has a circular reference: \(chain); give one another key or value")
         }
         return maps.map(\.map)
     }
@@ -26,8 +26,8 @@ extension ValueMap {
                 let index = maps.firstIndex(where: { $0.name == name })
             else { continue }
             for value in maps[index].fixedValues where !value.isEmpty && !pools.contains(value) {
-                field?.named("maps", limit: mapLimit)[index].field
-                    .warn("no pool is named \(DiagnosticText.text(value)); requests that get it go to the next route")
+                field?.namedEntries("maps", limit: mapLimit)[index].field
+                    .warn("no pool is named \(DiagnosticText.quoted(value)); requests that get it go to the next route")
             }
         }
     }
@@ -64,17 +64,17 @@ extension ValueMap {
     }
 
     /// The names along a reference cycle from this map back to itself; nil if there is none.
-    private func circle(among maps: [String: ValueMap]) -> [String]? {
+    private func cycle(among maps: [String: ValueMap]) -> [String]? {
         var seen: Set<String> = []
-        func way(from map: ValueMap) -> [String]? {
-            for next in map.needed {
+        func chain(from map: ValueMap) -> [String]? {
+            for next in map.dependencies {
                 if next == name { return [map.name, next] }
-                guard seen.insert(next).inserted, let other = maps[next], let rest = way(from: other) else { continue }
+                guard seen.insert(next).inserted, let other = maps[next], let rest = chain(from: other) else { continue }
                 return [map.name] + rest
             }
             return nil
         }
-        return way(from: self)
+        return chain(from: self)
     }
 
     private var values: [String] {
@@ -87,7 +87,7 @@ extension ValueMap {
     private var fixedValues: [String] { Set(values.filter { !$0.contains("${") }).sorted() }
 
     /// The maps that this map's templates reference.
-    private var needed: [String] {
+    private var dependencies: [String] {
         ([key] + values).lazy.filter { $0.contains("${map:") }.flatMap { Template($0).maps }
     }
 }
@@ -105,10 +105,10 @@ extension ValueMap.Kind {
             else {
                 return nil
             }
-            field.report.expect(file: .map(path, self, ignoresCase: ignoresCase), at: field)
+            field.report.deferCheck(file: .map(path, self, ignoresCase: ignoresCase), at: field)
             return ValueMap.Table(kind: self, source: .file(path))
         }
-        let entries = field.named("keys and values", limit: limit).compactMap { entry -> ValueMap.Entry? in
+        let entries = field.namedEntries("keys and values", limit: limit).compactMap { entry -> ValueMap.Entry? in
             var key = entry.field
             (key.value, key.location) = (.quoted(entry.name), entry.keyLocation)
             guard isValid(key, entry.name) else { return nil }
@@ -129,7 +129,7 @@ extension ValueMap.Kind {
         case .prefix:
             if text.isEmpty { key.fail("an empty prefix matches everything; use default") }
             return !text.isEmpty
-        case .regex: return key.expression(isWhole: false) != nil
+        case .regex: return key.regex(isFullMatch: false) != nil
         }
     }
 }

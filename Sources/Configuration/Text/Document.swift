@@ -92,8 +92,8 @@ package struct YAMLDocument: Sendable {
             case .mapping(let pairs):
                 return .mapping(entries(pairs))
             case .alias(let name):
-                guard let anchored = anchors[name], count + anchored.count <= YAMLReader.referredLimit else {
-                    report.add("*\(DiagnosticText.line(name)) is an undefined or oversized alias", at: node.location)
+                guard let anchored = anchors[name], count + anchored.count <= YAMLReader.aliasExpansionLimit else {
+                    report.add("*\(DiagnosticText.sanitized(name)) is an undefined or oversized alias", at: node.location)
                     return .text("")
                 }
                 count += anchored.count

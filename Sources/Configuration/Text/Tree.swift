@@ -28,7 +28,7 @@ package struct ConfigurationTree: Sendable, Equatable {
         }
 
         /// The value of `true`, `yes`, `on` or their opposites, quoted or not.
-        var truth: Bool? {
+        var boolValue: Bool? {
             switch scalar?.lowercased() {
             case "true", "yes", "on": true
             case "false", "no", "off": false

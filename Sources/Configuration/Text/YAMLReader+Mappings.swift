@@ -16,7 +16,7 @@ extension YAMLReader {
             let name = name(of: key, path: path, depth: depth)
             let tree = tree(value, path: name.map { DiagnosticText.path(path, key: $0) } ?? path, depth: depth)
             guard let name else { continue }
-            let entry = ConfigurationTree.Entry(key: name, keyLocation: place(of: key), tree: tree)
+            let entry = ConfigurationTree.Entry(key: name, keyLocation: sourceLocation(of: key), tree: tree)
             written.append(RawEntry(key: entry, isMerge: Self.isMerge(key, value)))
         }
         let last = Dictionary(written.indices.map { (written[$0].key.key, $0) }, uniquingKeysWith: max)
@@ -24,7 +24,7 @@ extension YAMLReader {
         var merged: Set<String> = []
         for (index, one) in written.enumerated() {
             if let other = last[one.key.key], other != index {
-                tellTwice(one, line: written[other].key.keyLocation.line, path: path)
+                reportDuplicate(one, line: written[other].key.keyLocation.line, path: path)
             } else if one.isMerge {
                 // A mapping's own entries take precedence over those that it refers to, and earlier references over later ones.
                 entries += self.merged(one.key.tree, path: path)
@@ -36,7 +36,7 @@ extension YAMLReader {
         return entries
     }
 
-    private func tellTwice(_ one: RawEntry, line: Int, path: String) {
+    private func reportDuplicate(_ one: RawEntry, line: Int, path: String) {
         let remedy = one.isMerge ? "write one list, such as <<: [*one, *two]" : "keep one"
         let path = DiagnosticText.path(path, key: one.key.key)
         report.add("the key appears again on line \(line); \(remedy)", path: path, at: one.key.keyLocation)
@@ -60,17 +60,17 @@ extension YAMLReader {
         case .mapping(let entries): return entries
         case .list(let elements):
             return elements.flatMap { element -> [ConfigurationTree.Entry] in
-                if case .list = element.value { return tellMerge(element, path: path) }
+                if case .list = element.value { return reportInvalidMerge(element, path: path) }
                 return merged(element, path: path)
             }
-        case .plain, .quoted, .secret: return tellMerge(tree, path: path)
+        case .plain, .quoted, .secret: return reportInvalidMerge(tree, path: path)
         case .invalid: return []
         }
     }
 
-    private func tellMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
+    private func reportInvalidMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
         let path = DiagnosticText.path(path, key: "<<")
-        report.add("must refer to a mapping, got \(tree.value.shown)", path: path, at: tree.location)
+        report.add("must refer to a mapping, got \(tree.value.displayText)", path: path, at: tree.location)
         return []
     }
 
@@ -82,7 +82,7 @@ extension YAMLReader {
         case .plain(let name), .quoted(let name):
             return name
         case .list, .mapping, .secret:
-            report.add("a key must be text, got \(key.value.shown)", path: path, at: key.location)
+            report.add("a key must be text, got \(key.value.displayText)", path: path, at: key.location)
             return nil
         case .invalid:
             return nil

@@ -3,15 +3,15 @@
 /// There is no implicit typing: `on`, `010` and `1:30` stay strings.
 struct YAMLReader {
     /// The maximum number of nodes that aliases may expand to per file, which prevents "billion laughs" attacks.
-    static let referredLimit = 100_000
+    static let aliasExpansionLimit = 100_000
 
     let report: ValidationReport
     private let source: Int
-    private let insertions: VariableExpander
+    private let expander: VariableExpander
     /// Anchored values by name.
     private var anchors: [String: Anchored] = [:]
     /// The number of nodes that aliases have expanded to so far.
-    private var referred = 0
+    private var expandedNodeCount = 0
 
     /// A value with an anchor.
     private struct Anchored {
@@ -29,7 +29,7 @@ struct YAMLReader {
         of yaml: String,
         report: ValidationReport,
         source: Int = 0,
-        insertions: VariableExpander = VariableExpander(surroundings: EmptyConfigurationEnvironment(), directory: "")
+        expander: VariableExpander = VariableExpander(environment: EmptyConfigurationEnvironment(), directory: "")
     ) -> ConfigurationTree? {
         do throws(YAMLFailure) {
             guard let root = try YAMLComposer.root(of: yaml) else {
@@ -38,7 +38,7 @@ struct YAMLReader {
                 report.add("is empty; it needs at least listeners and pools")
                 return nil
             }
-            var reader = YAMLReader(report: report, source: source, insertions: insertions)
+            var reader = YAMLReader(report: report, source: source, expander: expander)
             return reader.tree(root, path: "", depth: 1)
         } catch {
             YAMLSyntaxError(error, in: yaml).add(to: report, source: source)
@@ -46,42 +46,42 @@ struct YAMLReader {
         }
     }
 
-    private init(report: ValidationReport, source: Int, insertions: VariableExpander) {
+    private init(report: ValidationReport, source: Int, expander: VariableExpander) {
         self.report = report
         self.source = source
-        self.insertions = insertions
+        self.expander = expander
     }
 
     /// Converts the node at a key path, `depth` levels below the root.
     mutating func tree(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree {
         let value: ConfigurationTree.Value
         if case .alias(let name) = node.content {
-            value = self.value(named: name, path: path, at: place(of: node), depth: depth)
+            value = self.value(named: name, path: path, at: sourceLocation(of: node), depth: depth)
         } else {
             value = self.value(node, path: path, depth: depth)
         }
         if let anchor = node.anchor {
             anchors[anchor] = Anchored(value: value, count: value.count, height: value.height)
         }
-        return ConfigurationTree(value: value, location: place(of: node))
+        return ConfigurationTree(value: value, location: sourceLocation(of: node))
     }
 
     /// A node's location, including the file index.
-    func place(of node: YAMLNode) -> SourceLocation {
-        var place = node.location
-        place.source = source
-        return place
+    func sourceLocation(of node: YAMLNode) -> SourceLocation {
+        var location = node.location
+        location.fileIndex = source
+        return location
     }
 
     private mutating func value(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree.Value {
         switch node.content {
         case .tooDeep, .alias:
-            tellDepth(path: path, at: place(of: node))
+            reportTooDeep(path: path, at: sourceLocation(of: node))
             return .invalid
         case .scalar(let text, let isPlain):
             guard accepts(node, path: path) else { return .invalid }
-            if isPlain { noteQuotes(of: text, path: path, at: place(of: node)) }
-            return insertions.value(of: text, isPlain: isPlain, path: path, at: place(of: node), report: report)
+            if isPlain { warnOfCurlyQuotes(of: text, path: path, at: sourceLocation(of: node)) }
+            return expander.value(of: text, isPlain: isPlain, path: path, at: sourceLocation(of: node), report: report)
         case .sequence(let elements):
             guard accepts(node, path: path) else { return .invalid }
             var trees: [ConfigurationTree] = []
@@ -96,41 +96,41 @@ struct YAMLReader {
     }
 
     /// Resolves an alias.
-    private mutating func value(named name: String, path: String, at place: SourceLocation, depth: Int) -> ConfigurationTree.Value {
+    private mutating func value(named name: String, path: String, at location: SourceLocation, depth: Int) -> ConfigurationTree.Value {
         guard let anchored = anchors[name] else {
             report.add(
-                "no earlier anchor is named &\(DiagnosticText.line(name)); put text that begins with * in quotes",
+                "no earlier anchor is named &\(DiagnosticText.sanitized(name)); put text that begins with * in quotes",
                 path: path,
-                at: place
+                at: location
             )
             return .invalid
         }
         guard depth + anchored.height - 1 <= YAMLComposer.depthLimit else {
-            tellDepth(path: path, at: place)
+            reportTooDeep(path: path, at: location)
             return .invalid
         }
-        let isFirstBeyond = referred <= Self.referredLimit
-        referred += anchored.count
-        guard referred <= Self.referredLimit else {
+        let isFirstBeyond = expandedNodeCount <= Self.aliasExpansionLimit
+        expandedNodeCount += anchored.count
+        guard expandedNodeCount <= Self.aliasExpansionLimit else {
             if isFirstBeyond {
-                let limit = Self.referredLimit
-                report.add("aliases expand to more than \(limit) values; use fewer", path: path, at: place)
+                let limit = Self.aliasExpansionLimit
+                report.add("aliases expand to more than \(limit) values; use fewer", path: path, at: location)
             }
             return .invalid
         }
         return anchored.value
     }
 
-    private func tellDepth(path: String, at place: SourceLocation) {
-        report.add("is nested too deeply; the limit is \(YAMLComposer.depthLimit) levels", path: path, at: place)
+    private func reportTooDeep(path: String, at location: SourceLocation) {
+        report.add("is nested too deeply; the limit is \(YAMLComposer.depthLimit) levels", path: path, at: location)
     }
 
     /// Warns of a scalar in curly quotes, which YAML treats as part of the text.
-    private func noteQuotes(of text: String, path: String, at place: SourceLocation) {
+    private func warnOfCurlyQuotes(of text: String, path: String, at location: SourceLocation) {
         guard let first = text.unicodeScalars.first, let last = text.unicodeScalars.last,
             HiddenCharacters.isCurlyQuote(first), HiddenCharacters.isCurlyQuote(last)
         else { return }
-        report.remark("the curly quotes are part of the value; use \" to quote it", path: path, at: place)
+        report.warnIfValid("the curly quotes are part of the value; use \" to quote it", path: path, at: location)
     }
 
     /// Rejects tags, which would reintroduce YAML typing, except for the redundant `str`, `seq` and `map`.
@@ -139,7 +139,7 @@ struct YAMLReader {
         case nil, "tag:yaml.org,2002:str", "tag:yaml.org,2002:seq", "tag:yaml.org,2002:map":
             return true
         case let tag?:
-            report.add("tags are not supported; remove \(DiagnosticText.text(tag))", path: path, at: place(of: node))
+            report.add("tags are not supported; remove \(DiagnosticText.quoted(tag))", path: path, at: sourceLocation(of: node))
             return false
         }
     }

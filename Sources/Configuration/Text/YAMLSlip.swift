@@ -10,7 +10,7 @@ struct YAMLTypo {
             self.init(unclosed: context.location, in: yaml)
         } else if let context = error.context, context.text == "while scanning a simple key" {
             self.init(keyWithoutSpace: context.location, in: yaml)
-        } else if let scalar = error.scalar, scalar.leads(to: error.location) {
+        } else if let scalar = error.scalar, scalar.explainsError(at: error.location) {
             if scalar.isPlain {
                 self.init(keyWithoutSpace: scalar.begin, in: yaml)
             } else if scalar.begin.line < scalar.end.line {
@@ -53,17 +53,17 @@ struct YAMLTypo {
         }
         location = begin
         location.column += key.count + 1
-        message = "put a space after the colon of \(DiagnosticText.text("\(key):"))"
+        message = "put a space after the colon of \(DiagnosticText.quoted("\(key):"))"
     }
 
-    private static func rest(of yaml: String, from place: SourceLocation) -> String {
-        String(SourceText.line(place.line, of: yaml).unicodeScalars.dropFirst(place.column - 1))
+    private static func rest(of yaml: String, from position: SourceLocation) -> String {
+        String(SourceText.line(position.line, of: yaml).unicodeScalars.dropFirst(position.column - 1))
     }
 }
 
 extension YAMLError.Scalar {
     /// Whether an error directly follows this scalar, or is on the last line of a multi-line one.
-    fileprivate func leads(to place: SourceLocation) -> Bool {
-        self.end == place || self.begin.line < self.end.line && self.end.line == place.line
+    fileprivate func explainsError(at position: SourceLocation) -> Bool {
+        self.end == position || self.begin.line < self.end.line && self.end.line == position.line
     }
 }

@@ -6,9 +6,9 @@ struct YAMLSyntaxError {
     init(_ failure: YAMLFailure, in yaml: String) {
         switch failure {
         case .syntax(let error):
-            if let slip = YAMLTypo(error, in: yaml) {
-                location = slip.location
-                message = "not valid YAML: \(slip.message)"
+            if let typo = YAMLTypo(error, in: yaml) {
+                location = typo.location
+                message = "not valid YAML: \(typo.message)"
                 return
             }
             location = SourceText.clamp(error.location, to: yaml)
@@ -24,7 +24,7 @@ struct YAMLSyntaxError {
 
     func add(to report: ValidationReport, source: Int) {
         var place = location
-        place.source = source
+        place.fileIndex = source
         report.add(message, at: place)
     }
 
@@ -50,7 +50,7 @@ struct YAMLSyntaxError {
         }
         if rest.hasPrefix("```") { return "remove the lines with ```, which are Markdown, not YAML" }
         if problem.contains("cannot start any token") {
-            return "put text that begins with \(DiagnosticText.text(String(rest.prefix(1)))) in quotes"
+            return "put text that begins with \(DiagnosticText.quoted(String(rest.prefix(1)))) in quotes"
         }
         if line.contains("]:") {
             return "put an address that begins with [ in quotes, such as \"[::]:8080\""

@@ -1,7 +1,7 @@
 extension ConfigurationValue {
     /// Whether the source of this value may set its key.
     var isKeyAllowed: Bool {
-        let allowedKeys = sharedPart == nil ? report.allowedKeys : AllowedKeys.rollout
+        let allowedKeys = sharedFragment == nil ? report.allowedKeys : AllowedKeys.rollout
         return schemaPath.isEmpty || allowedKeys?.contains(schemaPath) != false
     }
 
@@ -11,8 +11,8 @@ extension ConfigurationValue {
     }
 
     /// Rejects a value that a tenant may not give to an otherwise allowed key, such as a Unix socket as a backend.
-    func refuseInPart() {
-        if report.isOfPart, isKeyAllowed { fail(Self.restrictionMessage) }
+    func rejectInFragment() {
+        if report.isFragment, isKeyAllowed { fail(Self.restrictionMessage) }
     }
 
     private static let restrictionMessage: String = "allowed only in the node's own file; remove it here"

@@ -36,29 +36,29 @@ struct AdminAccessPolicy: Sendable {
     /// The reason commands are rejected at this address.
     ///
     /// Nil if clients that may read reports may also drain backends and set weights.
-    var commandsRefused: String? {
+    var commandRejectionReason: String? {
         guard !isSocket, access.commands == .socket else { return nil }
         return "commands are only accepted on a Unix socket, see admin.commands"
     }
 
     /// Whether callers are authenticated, by socket permissions or a token, and so may see client data.
-    var showsPeople: Bool { isSocket || tokens != nil }
+    var allowsClientData: Bool { isSocket || tokens != nil }
 
     /// Throws if the request is not allowed.
     ///
     /// `use` is the access level of its route.
     func check(_ request: ControlRequest, _ use: RouteTable.AccessLevel) throws(RouteTable.Rejection) {
-        let isCommand = use == .command || use == .openCommand
-        if isOfBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
+        let isCommand = use == .command || use == .legacyCommand
+        if isFromBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
         guard !isSocket else { return }
         guard use != .rollout else { return try checkRollout(request) }
-        if isCommand, let commandsRefused { throw Rejection(.forbidden, commandsRefused) }
+        if isCommand, let commandRejectionReason { throw Rejection(.forbidden, commandRejectionReason) }
         if let tokens {
-            guard use == .probe || use == .page || tokens.admit(request.headers["Authorization"]) else {
+            guard use == .probe || use == .dashboardAsset || tokens.accepts(request.headers["Authorization"]) else {
                 let message = "a token from this node's admin.token_file is required; pass it with --token-file"
                 throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
             }
-        } else if use == .command || use == .personal {
+        } else if use == .command || use == .clientData {
             throw Rejection(
                 .forbidden,
                 "this \(isCommand ? "command" : "report") requires a Unix socket or a token: add a socket such as unix:/run/apus/admin.sock to "
@@ -74,7 +74,7 @@ struct AdminAccessPolicy: Sendable {
                 "rollouts require a Unix socket or a rollout token: set rollout.token_file"
             )
         }
-        guard rolloutTokens.admit(request.headers["Authorization"]) else {
+        guard rolloutTokens.accepts(request.headers["Authorization"]) else {
             let message = "a token from this node's rollout.token_file is required; pass it with --token-file"
             throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus rollouts\""])
         }
@@ -85,16 +85,16 @@ struct AdminAccessPolicy: Sendable {
     /// Whether a browser sent the request.
     ///
     /// Scripts can neither set nor omit these headers (Fetch, "forbidden request-header").
-    private func isOfBrowser(_ request: ControlRequest) -> Bool {
-        request.headers.contains { field in
-            let name = field.name.lowercased()
+    private func isFromBrowser(_ request: ControlRequest) -> Bool {
+        request.headers.contains { header in
+            let name = header.name.lowercased()
             return name == "origin" || name.hasPrefix("sec-fetch-")
         }
     }
 
     private func checkBrowser(_ request: ControlRequest, isCommand: Bool) throws(RouteTable.Rejection) {
         let hosts = request.headers["Host"]
-        guard hosts.count == 1, let host = hosts.first, isOwn(host) else {
+        guard hosts.count == 1, let host = hosts.first, isTrusted(host) else {
             throw Rejection(
                 .forbidden,
                 "browsers must use an IP address, localhost or a name in admin.hosts, not "
@@ -103,25 +103,25 @@ struct AdminAccessPolicy: Sendable {
         }
         guard isCommand else { return }
         let origins = request.headers["Origin"]
-        guard origins.count == 1, let origin = origins.first, isOwn(origin: origin, at: host) else {
+        guard origins.count == 1, let origin = origins.first, isTrusted(origin: origin, at: host) else {
             throw Rejection(.forbidden, "cross-origin commands are not allowed; list trusted hosts in admin.hosts")
         }
     }
 
     /// Whether the origin matches the request's `Host` or a name in `admin.hosts`.
-    private func isOwn(origin: String, at host: String) -> Bool {
+    private func isTrusted(origin: String, at host: String) -> Bool {
         guard let scheme = ["http://", "https://"].first(where: { origin.hasPrefix($0) }) else { return false }
-        let place = origin.dropFirst(scheme.count).lowercased()
-        return place == host.lowercased() || Self.name(in: place).map { access.hosts.contains($0) } ?? false
+        let authority = origin.dropFirst(scheme.count).lowercased()
+        return authority == host.lowercased() || Self.name(in: authority).map { access.hosts.contains($0) } ?? false
     }
 
     /// Whether the host is safe from DNS rebinding: an IP address, `localhost` or a name in `admin.hosts`.
-    private func isOwn(_ host: String) -> Bool {
-        Self.isFixed(host) || Self.name(in: host).map { access.hosts.contains($0) } ?? false
+    private func isTrusted(_ host: String) -> Bool {
+        Self.isIPOrLocalhost(host) || Self.name(in: host).map { access.hosts.contains($0) } ?? false
     }
 
     /// Whether a `Host` is an IP address or `localhost`, neither of which is resolved through DNS.
-    static func isFixed(_ host: String) -> Bool {
+    static func isIPOrLocalhost(_ host: String) -> Bool {
         if case .ip? = endpoint(in: host) { return true }
         return name(in: host) == "localhost"
     }

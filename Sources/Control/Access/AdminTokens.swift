@@ -18,26 +18,26 @@ package final class AdminTokens: Sendable {
     ///
     /// - Returns: A closure that activates the new tokens.
     /// - Throws: ``TokenFile/LoadError``. The previous tokens stay valid.
-    package func readAnew() throws(TokenFile.LoadError) -> @Sendable () -> Void {
+    package func prepareReload() throws(TokenFile.LoadError) -> @Sendable () -> Void {
         let tokens = try Self.read(path)
         return { self.tokens.withLock { $0 = tokens } }
     }
 
     /// Whether the `Authorization` header contains a valid token (RFC 6750, section 2.1).
-    func admit(_ authorization: [String]) -> Bool {
+    func accepts(_ authorization: [String]) -> Bool {
         guard authorization.count == 1 else { return false }
         let parts = authorization[0].split(separator: " ", maxSplits: 1)
         guard parts.count == 2, parts[0].lowercased() == "bearer" else { return false }
         let given = Array(parts[1].drop { $0 == " " }.utf8)
         // All tokens are compared, even after one has matched.
-        return tokens.withLock { $0 }.reduce(false) { found, own in Self.areEqual(own, given) || found }
+        return tokens.withLock { $0 }.reduce(false) { found, expected in Self.constantTimeEquals(expected, given) || found }
     }
 
     /// Compares in a time that depends only on the length of `given`, so timing does not leak where the values differ.
-    static func areEqual(_ own: [UInt8], _ given: [UInt8]) -> Bool {
-        guard !own.isEmpty else { return false }
-        var difference = own.count ^ given.count
-        for (index, byte) in given.enumerated() { difference |= Int(byte ^ own[index % own.count]) }
+    static func constantTimeEquals(_ expected: [UInt8], _ given: [UInt8]) -> Bool {
+        guard !expected.isEmpty else { return false }
+        var difference = expected.count ^ given.count
+        for (index, byte) in given.enumerated() { difference |= Int(byte ^ expected[index % expected.count]) }
         return difference == 0
     }
 

@@ -25,7 +25,7 @@ package enum TokenFile {
     package static func read(at path: String) throws(LoadError) -> [String] {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, sizeMax: fileSizeMax).bytes
+            bytes = try FileContents(path: path, maxSize: fileSizeMax).bytes
         } catch {
             let remedy = if case .system = error { "" } else { "; specify a token file" }
             throw LoadError(description: "\(path): cannot be read: \(error.text)\(remedy)")

@@ -9,7 +9,7 @@ struct AdminResponse {
         case malformed
         case truncated
 
-        var text: String {
+        var message: String {
             switch self {
             case .malformed: "not HTTP/1.1 with a Content-Length"
             case .truncated: "the response is truncated"
@@ -23,7 +23,7 @@ struct AdminResponse {
     init(_ bytes: [UInt8]) throws(Failure) {
         let parser = HeadParser()
         let outcome = bytes.withUnsafeBytes {
-            parser.parseResponse($0, limits: HeadLimits(headerSize: 16_384, headerFields: 64), requestMethod: .get)
+            parser.parseResponse($0, limits: HeadLimits(headerSize: 16_384, headerCount: 64), requestMethod: .get)
         }
         switch outcome {
         case .incomplete: throw .truncated

@@ -6,7 +6,7 @@ package struct AdminClient: Sendable {
     /// The maximum response size.
     ///
     /// `/v1/pools` needs a few hundred bytes for each of possibly thousands of backends.
-    private static let answerSizeMax = 16 << 20
+    private static let responseSizeMax = 16 << 20
 
     private let endpoint: Endpoint
     private let timeout: Duration
@@ -33,12 +33,12 @@ package struct AdminClient: Sendable {
         try decode(MembersDocument.self, from: get("/v1/members")).members
     }
 
-    package func pools() throws(AdminClientError) -> [PoolReport] { try poolsWithFaults().pools }
+    package func pools() throws(AdminClientError) -> [PoolReport] { try poolsWithErrors().pools }
 
     /// Returns the pools, and the errors of configuration sources other than the main file.
-    package func poolsWithFaults() throws(AdminClientError) -> (pools: [PoolReport], faults: [OriginDiagnostic]) {
+    package func poolsWithErrors() throws(AdminClientError) -> (pools: [PoolReport], faults: [OriginDiagnostic]) {
         let document = try decode(PoolsDocument.self, from: get("/v1/pools"))
-        return (document.pools, document.faults ?? [])
+        return (document.pools, document.sourceErrors ?? [])
     }
 
     /// Fetches `/v1/cluster`, the state and traffic of the whole cluster.
@@ -72,12 +72,12 @@ package struct AdminClient: Sendable {
     }
 
     /// Fetches `/v1/decisions`, the active backend overrides.
-    package func decisions() throws(AdminClientError) -> [OverrideReport] {
-        try decode(OverridesDocument.self, from: get("/v1/decisions")).decisions
+    package func overrides() throws(AdminClientError) -> [OverrideReport] {
+        try decode(OverridesDocument.self, from: get("/v1/decisions")).overrides
     }
 
     /// Removes all overrides of a backend.
-    package func takeBack(pool: String, backend: String) throws(AdminClientError) {
+    package func removeOverrides(pool: String, backend: String) throws(AdminClientError) {
         let body = OverrideRoutes.bytes(pool: pool, backend: backend)
         _ = try self.body(of: exchange(command: "DELETE", "/v1/decisions", body))
     }
@@ -97,14 +97,14 @@ package struct AdminClient: Sendable {
     /// - Returns: The resulting override, and whether it was persisted.
     /// - Throws: ``AdminClientError``.
     package func send(_ command: BackendListCommand) throws(AdminClientError) -> BackendListResponse {
-        let body = BackendListCommandBody.bytes(command)
-        let answer =
+        let body = BackendListCommandBody.encode(command)
+        let response =
             switch command.change {
             case .add: try exchange(command: "POST", BackendListPath.text(command.pool), body)
             case .remove:
                 try exchange(command: "DELETE", BackendPath(pool: command.pool, backend: command.backend).text, body)
             }
-        return try decode(BackendListResponse.self, from: self.body(of: answer))
+        return try decode(BackendListResponse.self, from: self.body(of: response))
     }
 
     /// Runs a connectivity check between all members, which takes a few seconds.
@@ -122,7 +122,7 @@ package struct AdminClient: Sendable {
         /// Carries the node's new status.
         case applied(StatusReport)
         /// The configuration was rejected or only partly applied, with one reason per line.
-        case refused([String])
+        case rejected([String])
     }
 
     /// Makes the node reload its configuration file.
@@ -130,20 +130,20 @@ package struct AdminClient: Sendable {
     /// - Returns: The result of the reload.
     /// - Throws: ``AdminClientError``, with `rejected` if the node cannot reload now.
     package func reload() throws(AdminClientError) -> ReloadResponse {
-        let answer = try exchange(command: "POST", "/v1/reload", "{}")
-        if answer.status == 422, let document = try? JSONDocument.decode(ErrorDocument.self, from: answer.body),
+        let response = try exchange(command: "POST", "/v1/reload", "{}")
+        if response.status == 422, let document = try? JSONDocument.decode(ErrorDocument.self, from: response.body),
             let reasons = document.error.reasons
         {
-            return .refused(reasons)
+            return .rejected(reasons)
         }
-        return .applied(try decode(StatusReport.self, from: body(of: answer)))
+        return .applied(try decode(StatusReport.self, from: body(of: response)))
     }
 
     /// Sends a GET request and returns the response body.
     ///
     /// Throws unless the status is 200.
     package func get(_ path: String) throws(AdminClientError) -> [UInt8] {
-        try body(of: pass("GET", path, nil))
+        try body(of: forward("GET", path, nil))
     }
 
     /// Sends a PUT request with a JSON body and returns the response body.
@@ -175,7 +175,7 @@ package struct AdminClient: Sendable {
     ///   - json: The request body, if any.
     /// - Returns: The unmodified response, whatever its status.
     /// - Throws: ``AdminClientError`` if no response arrives.
-    func pass(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminResponse {
+    func forward(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminResponse {
         if let json { return try exchange(command: method, target, json) }
         return try exchange(
             "\(method) \(target) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\nConnection: close\r\n\r\n"
@@ -202,13 +202,13 @@ package struct AdminClient: Sendable {
                 let more = try socket.receive()
                 guard !more.isEmpty else { break }
                 bytes += more
-                guard bytes.count <= Self.answerSizeMax else { throw invalid("the response is too large") }
+                guard bytes.count <= Self.responseSizeMax else { throw invalid("the response is too large") }
             }
             return try AdminResponse(bytes)
         } catch let failure as BlockingSocket.Failure {
-            throw .unreachable(address: endpoint.text, reason: failure.text)
+            throw .unreachable(address: endpoint.text, reason: failure.message)
         } catch let failure as AdminResponse.Failure {
-            throw invalid(failure.text)
+            throw invalid(failure.message)
         } catch let error as AdminClientError {
             throw error
         } catch {
@@ -216,12 +216,12 @@ package struct AdminClient: Sendable {
         }
     }
 
-    private func body(of answer: AdminResponse) throws(AdminClientError) -> [UInt8] {
-        guard answer.status == 200 else {
-            let document = try? JSONDocument.decode(ErrorDocument.self, from: answer.body)
-            throw .refused(status: answer.status, message: document?.error.message ?? "no reason given")
+    private func body(of response: AdminResponse) throws(AdminClientError) -> [UInt8] {
+        guard response.status == 200 else {
+            let document = try? JSONDocument.decode(ErrorDocument.self, from: response.body)
+            throw .rejected(status: response.status, message: document?.error.message ?? "no reason given")
         }
-        return answer.body
+        return response.body
     }
 
     private func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws(AdminClientError) -> Value {
@@ -233,6 +233,6 @@ package struct AdminClient: Sendable {
     }
 
     func invalid(_ reason: String) -> AdminClientError {
-        .invalidAnswer(address: endpoint.text, reason: reason)
+        .invalidResponse(address: endpoint.text, reason: reason)
     }
 }

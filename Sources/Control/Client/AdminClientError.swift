@@ -5,16 +5,16 @@ package enum AdminClientError: Error, Equatable, CustomStringConvertible {
     /// `reason` is the system's error message.
     case unreachable(address: String, reason: String)
     /// The response did not come from an Apus admin API.
-    case invalidAnswer(address: String, reason: String)
+    case invalidResponse(address: String, reason: String)
     /// The node responded with an error status.
-    case refused(status: Int, message: String)
+    case rejected(status: Int, message: String)
 
     /// A one-line error message.
     package var description: String {
         switch self {
         case .unreachable(let address, let reason): "cannot reach a node at \(address): \(reason)"
-        case .invalidAnswer(let address, let reason): "invalid response from \(address): \(reason)"
-        case .refused(let status, let message): "the node returned \(status): \(message)"
+        case .invalidResponse(let address, let reason): "invalid response from \(address): \(reason)"
+        case .rejected(let status, let message): "the node returned \(status): \(message)"
         }
     }
 }

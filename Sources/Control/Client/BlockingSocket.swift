@@ -12,7 +12,7 @@ struct BlockingSocket: ~Copyable {
         case resolution(String)
         case pathTooLong
 
-        var text: String {
+        var message: String {
             switch self {
             case .system(EAGAIN): "timed out"
             case .system(let code): String(cString: strerror(code))

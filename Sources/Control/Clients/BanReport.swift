@@ -46,7 +46,7 @@ package struct BansDocument: Sendable, Equatable, JSONRecord {
     package var count = 0
     package var lists: [List] = []
     /// The reason the change could not be saved to disk, if any.
-    package var notKept: String?
+    package var persistenceError: String?
 
     package init() {}
 
@@ -54,7 +54,7 @@ package struct BansDocument: Sendable, Equatable, JSONRecord {
         try json.value("bans", &bans)
         try json.value("count", &count)
         try json.value("lists", &lists)
-        try json.optional("not_kept", &notKept)
+        try json.optional("not_kept", &persistenceError)
     }
 }
 
@@ -69,7 +69,7 @@ package struct BanRequest: Sendable, Equatable {
     package var limit: Int?
     package var reason = ""
     /// The operator's known addresses, which are never banned.
-    package var own: [String] = []
+    package var operatorAddresses: [String] = []
 
     package init(client: String, duration: Duration?) { (self.client, self.duration) = (client, duration) }
 }
@@ -80,5 +80,5 @@ package protocol BanAdmin: Sendable {
     ///
     /// Returns nil if `client` is not an address, network or key.
     func report(client: String?, most: Int) async -> BansDocument?
-    func carryOut(_ order: BanRequest) async -> CommandOutcome
+    func execute(_ order: BanRequest) async -> CommandOutcome
 }

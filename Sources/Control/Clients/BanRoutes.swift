@@ -7,11 +7,11 @@ enum BanRoutes {
     static let path = "/v1/bans"
     private static let sample = #"{"client": "192.0.2.7", "expires": "1h"}"#
 
-    static func all(_ desk: any BanAdmin) -> [RouteTable.Entry] {
-        let list = RouteTable.Entry(method: .GET, path: .exactly(path), use: .personal) { request in
+    static func all(_ admin: any BanAdmin) -> [RouteTable.Entry] {
+        let list = RouteTable.Entry(method: .GET, path: .exactly(path), use: .clientData) { request in
             let query = try Query(request.query, keys: ["client", "most"])
             let most = min(query["most"].flatMap { Int($0) } ?? 1_000, 50_000)
-            guard let report = await desk.report(client: query["client"], most: max(0, most)) else {
+            guard let report = await admin.report(client: query["client"], most: max(0, most)) else {
                 throw RouteTable.Rejection(
                     .badRequest,
                     "client must be an address, a network or a key from the ban list"
@@ -22,42 +22,42 @@ enum BanRoutes {
         return [list]
             + [HTTPMethod.POST, .DELETE].map { method in
                 CommandRoutes.command(method, .exactly(path)) { request in
-                    let order = try order(request)
-                    let outcome = await desk.carryOut(order)
+                    let banRequest = try parseBanRequest(request)
+                    let outcome = await admin.execute(banRequest)
                     try CommandRoutes.check(outcome)
-                    var report = await desk.report(client: order.client, most: 1) ?? BansDocument()
-                    report.notKept = outcome.reasonNotKept
+                    var report = await admin.report(client: banRequest.client, most: 1) ?? BansDocument()
+                    report.persistenceError = outcome.persistenceError
                     return try .json(report)
                 }
             }
     }
 
-    private static func order(_ request: ControlRequest) throws(CommandBody.ParseError) -> BanRequest {
+    private static func parseBanRequest(_ request: ControlRequest) throws(CommandBody.ParseError) -> BanRequest {
         let isBan = request.method == .POST
         let keys = isBan ? ["client", "expires", "limit", "reason", "from"] : ["client"]
         let object = try CommandBody.read(request.body, keys: keys, sample: sample)
-        guard case .text(let client)? = object["client"] else {
+        guard case .string(let client)? = object["client"] else {
             throw .init(message: "client is missing; send an object such as \(sample)")
         }
-        var order = BanRequest(
+        var banRequest = BanRequest(
             client: client,
-            duration: isBan ? try CommandBody.expiry(object["expires"] ?? .text("1h")) : nil
+            duration: isBan ? try CommandBody.expiry(object["expires"] ?? .string("1h")) : nil
         )
         switch object["limit"] {
         case nil, .null: break
-        case .integer(let limit) where (1...1_000_000).contains(limit): order.limit = limit
+        case .integer(let limit) where (1...1_000_000).contains(limit): banRequest.limit = limit
         default: throw .init(message: "limit must be 1 to 1000000 requests per minute")
         }
-        if case .text(let reason)? = object["reason"] { order.reason = reason }
-        if case .text(let address)? = object["from"] { order.own.append(address) }
+        if case .string(let reason)? = object["reason"] { banRequest.reason = reason }
+        if case .string(let address)? = object["from"] { banRequest.operatorAddresses.append(address) }
         // The dashboard may be served through an Apus listener.
         let forwarded = request.headers[canonicalForm: "X-Forwarded-For"].map(String.init)
-        order.own += forwarded + [request.peer].compactMap(\.self)
-        return order
+        banRequest.operatorAddresses += forwarded + [request.peer].compactMap(\.self)
+        return banRequest
     }
 
     /// Adds the operator's address to the body of a ban request from the dashboard.
-    static func naming(_ address: String?, in body: [UInt8]) -> String {
+    static func addingOperatorAddress(_ address: String?, in body: [UInt8]) -> String {
         guard var ban = try? JSONDocument.decode(Body.self, from: body), ban.expires != nil else {
             return String(decoding: body, as: UTF8.self)
         }
@@ -89,15 +89,15 @@ extension AdminClient {
     }
 
     /// Sends a ban request and returns the client's resulting bans.
-    package func send(_ order: BanRequest) throws(AdminClientError) -> BansDocument {
-        guard let duration = order.duration else {
-            return try send("DELETE", BanRoutes.path, BanRoutes.Body(client: order.client))
+    package func send(_ banRequest: BanRequest) throws(AdminClientError) -> BansDocument {
+        guard let duration = banRequest.duration else {
+            return try send("DELETE", BanRoutes.path, BanRoutes.Body(client: banRequest.client))
         }
         let body = BanRoutes.Body(
-            client: order.client,
+            client: banRequest.client,
             expires: duration.text,
-            limit: order.limit,
-            reason: order.reason,
+            limit: banRequest.limit,
+            reason: banRequest.reason,
             from: Self.operatorAddress
         )
         return try send("POST", BanRoutes.path, body)

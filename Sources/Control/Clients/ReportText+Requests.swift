@@ -17,7 +17,7 @@ extension ReportFormatter {
             request.pool.map { "-> " + $0 + (request.backend.map { "/\($0)" } ?? "") },
             request.reason.map { "(\($0))" },
         ]
-        return TextSanitizer.of(words.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: " "))
+        return TextSanitizer.sanitize(words.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: " "))
     }
 
     /// Formats a request as a JSON line, including the line feed.
@@ -39,7 +39,7 @@ extension ReportFormatter {
             for row in list.rows {
                 table.add([
                     "\(row.requests)", row.failures.map { "\($0)" } ?? "",
-                    TextSanitizer.of(row.name, bytesMax: columns - 22),
+                    TextSanitizer.sanitize(row.name, maxBytes: columns - 22),
                 ])
             }
             return table.lines

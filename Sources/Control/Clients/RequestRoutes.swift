@@ -9,18 +9,18 @@ enum RequestRoutes {
 
     static let paths = (requests: "/v1/requests", top: "/v1/top")
 
-    static func all(_ desk: any RequestInspector) -> [RouteTable.Entry] {
+    static func all(_ inspector: any RequestInspector) -> [RouteTable.Entry] {
         [
-            .init(method: .GET, path: .exactly(paths.requests), use: .personal) { request in
-                let sample = await desk.requests(try filter(request.query))
-                guard !sample.isRefused else {
+            .init(method: .GET, path: .exactly(paths.requests), use: .clientData) { request in
+                let sample = await inspector.requests(try filter(request.query))
+                guard !sample.isRejected else {
                     throw Rejection(.serviceUnavailable, "too many clients are tailing requests; stop one")
                 }
                 return try .json(sample)
             },
-            .init(method: .GET, path: .exactly(paths.top), use: .personal) { request in
+            .init(method: .GET, path: .exactly(paths.top), use: .clientData) { request in
                 let most = try Query(request.query, keys: ["most"])["most"].flatMap { Int($0) } ?? 10
-                return try .json(await desk.top(most: min(max(most, 1), 100)))
+                return try .json(await inspector.top(most: min(max(most, 1), 100)))
             },
         ]
     }
@@ -31,7 +31,7 @@ enum RequestRoutes {
             throw Rejection(.badRequest, "watch must be a number of your choice, the same in each poll")
         }
         var filter = RequestFilter()
-        (filter.watch, filter.pool, filter.path, filter.client) = (watch, query["pool"], query["path"], query["client"])
+        (filter.watchID, filter.pool, filter.path, filter.client) = (watch, query["pool"], query["path"], query["client"])
         if let client = filter.client, IPNetwork(client) == nil {
             throw Rejection(.badRequest, "client must be an address, or a network such as 192.0.2.0/24")
         }

@@ -27,7 +27,7 @@ package struct TopReport: Sendable, Equatable, Codable {
         private enum CodingKeys: String, CodingKey { case rows, error }
 
         fileprivate init(_ top: TopCounts, most: Int) {
-            (rows, error) = (top.first(most).map { Row(name: $0.key, requests: $0.value) }, top.error)
+            (rows, error) = (top.top(most).map { Row(name: $0.key, requests: $0.value) }, top.error)
         }
     }
 

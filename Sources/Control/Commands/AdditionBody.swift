@@ -10,7 +10,7 @@ enum BackendListCommandBody {
     /// The body of the command that adds a backend.
     static func addition(_ bytes: [UInt8], to pool: String) throws(CommandBody.ParseError) -> BackendListCommand {
         let object = try CommandBody.read(bytes, keys: ["address", "weight", "expires"], sample: sample)
-        guard case .text(let address)? = object["address"] else {
+        guard case .string(let address)? = object["address"] else {
             throw CommandBody.ParseError(message: "address is missing; send an object such as \(sample)")
         }
         var weight: Int?
@@ -40,7 +40,7 @@ enum BackendListCommandBody {
     }
 
     /// Encodes a command as a JSON request body.
-    static func bytes(_ command: BackendListCommand) -> String {
+    static func encode(_ command: BackendListCommand) -> String {
         var body = Body(expires: command.expires?.text)
         if case .add(let weight) = command.change { (body.address, body.weight) = (command.backend, weight) }
         // The object contains only strings and a number, so encoding cannot fail.

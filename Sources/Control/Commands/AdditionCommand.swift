@@ -30,9 +30,9 @@ package enum BackendListOutcome: Sendable, Equatable {
     /// The change is applied on this node and is propagating to the others.
     case done(BackendListResponse)
     /// The address is invalid (400).
-    case bad(String)
+    case invalid(String)
     /// The pool or the backend does not exist (404).
-    case missing(String)
+    case notFound(String)
     /// The command conflicts with the pool's state (409).
     case conflict(String)
     /// The node cannot execute the command now (503).
@@ -46,27 +46,27 @@ package struct BackendListResponse: Codable, Sendable, Equatable {
     /// The backend's current override, or nil if the pool's configuration applies.
     package var addition: BackendListOverrideReport?
     /// The reason the change could not be saved to disk, in which case a restart may undo it.
-    package var notKept: String?
+    package var persistenceError: String?
     /// Members whose release is too old to support the command, and which ignore it.
-    package var earlierReleases: [String]
+    package var outdatedMembers: [String]
 
     package init(
         pool: String,
         address: String,
         addition: BackendListOverrideReport?,
-        notKept: String? = nil,
-        earlierReleases: [String] = []
+        persistenceError: String? = nil,
+        outdatedMembers: [String] = []
     ) {
         self.pool = pool
         self.address = address
         self.addition = addition
-        self.notKept = notKept
-        self.earlierReleases = earlierReleases
+        self.persistenceError = persistenceError
+        self.outdatedMembers = outdatedMembers
     }
 
     private enum CodingKeys: String, CodingKey {
         case pool, address, addition
-        case notKept = "not_kept"
-        case earlierReleases = "earlier_releases"
+        case persistenceError = "not_kept"
+        case outdatedMembers = "earlier_releases"
     }
 }

@@ -8,7 +8,7 @@ package struct BackendCommand: Sendable, Equatable {
     /// Nil if it never expires, or if the command clears an override.
     package var expires: Duration?
     /// Whether the override stays when service discovery no longer lists the backend.
-    package var isKept: Bool
+    package var survivesRemoval: Bool
 
     package enum Change: Sendable, Equatable {
         /// Sets the weight, 0 to 256.
@@ -19,18 +19,18 @@ package struct BackendCommand: Sendable, Equatable {
         case drain(Bool)
 
         /// The kind of change as shown in override reports.
-        var reported: OverrideReport.Change { if case .weight = self { .weight } else { .drain } }
+        var reportedChange: OverrideReport.Change { if case .weight = self { .weight } else { .drain } }
 
         /// Whether the change clears an override, in which case it cannot expire.
         var isReset: Bool { self == .weight(nil) || self == .drain(false) }
     }
 
-    package init(pool: String, backend: String, change: Change, expires: Duration? = nil, isKept: Bool = false) {
+    package init(pool: String, backend: String, change: Change, expires: Duration? = nil, survivesRemoval: Bool = false) {
         self.pool = pool
         self.backend = backend
         self.change = change
         self.expires = expires
-        self.isKept = isKept
+        self.survivesRemoval = survivesRemoval
     }
 }
 
@@ -40,14 +40,14 @@ package enum CommandOutcome: Sendable, Equatable {
     /// The change is applied but could not be saved to disk.
     ///
     /// The response includes the reason.
-    case notKept(String)
+    case notPersisted(String)
     /// The command's target does not exist (404).
-    case missing(String)
+    case notFound(String)
     /// The command conflicts with the node's state (409).
     case conflict(String)
     /// The node cannot execute the command now (503).
     case unavailable(String)
 
     /// The outcome on a node that does not accept commands.
-    package static let noCommands = CommandOutcome.unavailable("this node does not accept commands")
+    package static let unsupported = CommandOutcome.unavailable("this node does not accept commands")
 }

@@ -21,7 +21,7 @@ struct BackendPath: Equatable {
     init?(_ path: String) throws(CommandBody.ParseError) {
         guard let (pool, backend) = Self.parts(of: path) else { return nil }
         guard let pool = AdminPathSegment.decoded(pool), let backend = AdminPathSegment.decoded(backend) else {
-            throw AdminPathSegment.problem
+            throw AdminPathSegment.decodingError
         }
         self.init(pool: pool, backend: backend)
     }

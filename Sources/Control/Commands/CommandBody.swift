@@ -13,7 +13,7 @@ enum CommandBody {
     /// The allowed lifetime of an expiring override.
     ///
     /// A longer override should be permanent.
-    private static let expiries = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
+    private static let expiryRange = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
 
     /// The body of `PUT /v1/pools/{pool}/backends/{backend}`.
     static func command(_ bytes: [UInt8], about path: BackendPath) throws(ParseError) -> BackendCommand {
@@ -25,7 +25,7 @@ enum CommandBody {
         let change: BackendCommand.Change
         switch (object["weight"], object["drain"]) {
         case (let value?, nil): change = .weight(try weight(value))
-        case (nil, let value?): change = .drain(try truth(value, key: "drain"))
+        case (nil, let value?): change = .drain(try bool(value, key: "drain"))
         default: throw ParseError(message: "must have exactly one of weight and drain")
         }
         var command = BackendCommand(pool: path.pool, backend: path.backend, change: change)
@@ -35,8 +35,8 @@ enum CommandBody {
             )
         }
         if let value = object["expires"] { command.expires = try expiry(value) }
-        if let value = object["keep"] { command.isKept = try truth(value, key: "keep") }
-        guard command.expires == nil || !command.isKept else {
+        if let value = object["keep"] { command.survivesRemoval = try bool(value, key: "keep") }
+        guard command.expires == nil || !command.survivesRemoval else {
             throw ParseError(message: "expires and keep are mutually exclusive")
         }
         return command
@@ -48,7 +48,7 @@ enum CommandBody {
         guard let value = try read(bytes, keys: ["drain"], sample: sample)["drain"] else {
             throw ParseError(message: "must be an object such as \(sample)")
         }
-        return try truth(value, key: "drain")
+        return try bool(value, key: "drain")
     }
 
     /// Checks that a body is empty or an empty object.
@@ -64,7 +64,7 @@ enum CommandBody {
             case .drain(let isDraining): "\"drain\": \(isDraining)"
             }
         let end = command.expires.map { ", \"expires\": \"\($0.text)\"" } ?? ""
-        return "{\(change)\(end)\(command.isKept ? ", \"keep\": true" : "")}"
+        return "{\(change)\(end)\(command.survivesRemoval ? ", \"keep\": true" : "")}"
     }
 
     /// Encodes a node drain command as a JSON request body.
@@ -100,15 +100,15 @@ enum CommandBody {
         }
     }
 
-    private static func truth(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
-        guard case .truth(let value) = value else { throw ParseError(message: "\(key) must be true or false") }
+    private static func bool(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
+        guard case .bool(let value) = value else { throw ParseError(message: "\(key) must be true or false") }
         return value
     }
 
     /// Parses the `expires` duration.
     static func expiry(_ value: JSONValue) throws(ParseError) -> Duration {
-        guard case .text(let text) = value, let duration = Duration(text: text), expiries.contains(duration) else {
-            let range = "\(expiries.lowerBound.text) to \(expiries.upperBound.text)"
+        guard case .string(let text) = value, let duration = Duration(text: text), expiryRange.contains(duration) else {
+            let range = "\(expiryRange.lowerBound.text) to \(expiryRange.upperBound.text)"
             throw ParseError(message: "expires must be a duration such as \"30m\" or \"1h\", \(range)")
         }
         return duration
@@ -118,9 +118,9 @@ enum CommandBody {
 /// The subset of JSON values that commands use.
 enum JSONValue: Decodable, Equatable {
     case null
-    case truth(Bool)
+    case bool(Bool)
     case integer(Int)
-    case text(String)
+    case string(String)
     case object([String: JSONValue])
     /// A value that no command uses, such as an array or a fraction.
     case other
@@ -136,12 +136,12 @@ enum JSONValue: Decodable, Equatable {
         }
         if value.decodeNil() {
             self = .null
-        } else if let truth = try? value.decode(Bool.self) {
-            self = .truth(truth)
+        } else if let bool = try? value.decode(Bool.self) {
+            self = .bool(bool)
         } else if let integer = try? value.decode(Int.self) {
             self = .integer(integer)
         } else if let text = try? value.decode(String.self) {
-            self = .text(text)
+            self = .string(text)
         } else {
             self = .other
         }

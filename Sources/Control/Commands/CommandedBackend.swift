@@ -6,7 +6,7 @@ package struct BackendCommandResponse: Codable, Sendable, Equatable {
     /// The backend's current state, or nil if it no longer exists.
     package var backend: BackendReport?
     /// The reason the override could not be saved to disk, in which case a restart may undo it.
-    package var notKept: String?
+    package var persistenceError: String?
     /// Whether the override ends when the backend's address leaves the pool.
     ///
     /// Nil in responses from older releases.
@@ -14,12 +14,12 @@ package struct BackendCommandResponse: Codable, Sendable, Equatable {
 
     private enum CodingKeys: String, CodingKey {
         case pool, backend
-        case notKept = "not_kept"
+        case persistenceError = "not_kept"
         case endsWithAddress = "ends_with_address"
     }
 }
 
 extension CommandOutcome {
     /// The reason an applied change could not be saved to disk, if any.
-    var reasonNotKept: String? { if case .notKept(let reason) = self { reason } else { nil } }
+    var persistenceError: String? { if case .notPersisted(let reason) = self { reason } else { nil } }
 }

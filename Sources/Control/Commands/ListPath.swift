@@ -10,7 +10,7 @@ enum BackendListPath {
 
     /// The pool's name in a path that matches.
     static func pool(in path: String) throws(CommandBody.ParseError) -> String {
-        guard let name = part(of: path).flatMap(AdminPathSegment.decoded) else { throw AdminPathSegment.problem }
+        guard let name = part(of: path).flatMap(AdminPathSegment.decoded) else { throw AdminPathSegment.decodingError }
         return name
     }
 

@@ -8,7 +8,7 @@ enum MemberPath {
     static func text(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) }
 
     static func name(in path: String) throws(CommandBody.ParseError) -> String {
-        guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count)) else { throw AdminPathSegment.problem }
+        guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count)) else { throw AdminPathSegment.decodingError }
         return name
     }
 }

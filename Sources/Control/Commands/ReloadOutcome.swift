@@ -4,7 +4,7 @@ package enum ReloadOutcome: Sendable, Equatable {
     /// Nothing changed (422).
     ///
     /// Carries one or more reasons, as `apus check` prints them.
-    case refused([String])
+    case rejected([String])
     /// The configuration was applied except for the one or more listed failures (422).
     case incomplete([String])
     /// The node cannot reload now, and nothing changed (503).
@@ -15,7 +15,7 @@ package enum ReloadOutcome: Sendable, Equatable {
         switch self {
         case .applied: "was applied"
         case .incomplete: "was applied, except for a listener"
-        case .refused, .unavailable: "was rejected"
+        case .rejected, .unavailable: "was rejected"
         }
     }
 }

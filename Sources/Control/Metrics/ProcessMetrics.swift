@@ -61,7 +61,7 @@ package enum ProcessMetrics {
     /// Reads a `/proc` file, or returns nil on failure.
     private static func text(of path: String) -> String? {
         // `/proc/stat` of a host with hundreds of cores stays below a MiB.
-        (try? FileContents(path: path, sizeMax: 1 << 20)).map { String(decoding: $0.bytes, as: UTF8.self) }
+        (try? FileContents(path: path, maxSize: 1 << 20)).map { String(decoding: $0.bytes, as: UTF8.self) }
     }
 
     private static func openDescriptors() -> Int? {

@@ -15,28 +15,28 @@ enum DashboardRoutes {
     static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         let watchers = WatcherSlots(max: watchersMax)
         let files = DashboardAsset.all.map { file in
-            RouteTable.Entry(method: .GET, path: .exactly(file.path), use: .page) { _ in .page(file) }
+            RouteTable.Entry(method: .GET, path: .exactly(file.path), use: .dashboardAsset) { _ in .asset(file) }
         }
         return files + [
             .init(method: .GET, path: .exactly("/v1/cluster"), use: .report) { try await overview($0, sources) },
             .init(method: .GET, path: .exactly("/v1/cluster/history"), use: .report) { request in
                 let query = try Query(request.query, keys: ["member", "pool", "backend", "after"])
-                let question = TimeSeriesQuery(
+                let parameters = TimeSeriesQuery(
                     member: query["member"],
                     backend: try backend(query),
                     after: query["after"].flatMap { UInt64($0) } ?? 0
                 )
-                return try .json(TimeSeriesDocument(await sources.courses(question)))
+                return try .json(TimeSeriesDocument(await sources.timeSeries(parameters)))
             },
             .init(method: .GET, path: .exactly("/v1/cluster/events"), use: .report) { request in
-                try checkSite(request)
-                guard let place = watchers.take() else {
+                try checkSameOrigin(request)
+                guard let slot = watchers.take() else {
                     throw Rejection(.serviceUnavailable, "\(watchersMax) dashboards are open on this node; close one")
                 }
                 let first = try await overview(request, sources)
                 return .events(first) {
                     // Hold the slot for as long as the stream is open.
-                    withExtendedLifetime(place) {}
+                    withExtendedLifetime(slot) {}
                     return (try? await overview(request, sources))?.body
                 }
             },
@@ -47,12 +47,12 @@ enum DashboardRoutes {
         let query = try Query(request.query, keys: ["member", "pool"])
         let pools = query.all("pool")
         // No pool has an empty name, so `pool=` selects no backends.
-        let question = OverviewQuery(member: query["member"], pools: pools.isEmpty ? nil : Set(pools))
-        guard var overview = await sources.overview(question) else {
-            throw Rejection(.notFound, "no member is named \"\(question.member?.prefix(64) ?? "")\"")
+        let parameters = OverviewQuery(member: query["member"], pools: pools.isEmpty ? nil : Set(pools))
+        guard var overview = await sources.overview(parameters) else {
+            throw Rejection(.notFound, "no member is named \"\(parameters.member?.prefix(64) ?? "")\"")
         }
-        overview.commandsRefused = request.commandsRefused
-        if request.showsPeople, sources.requests != nil { overview.showsPeople = true }
+        overview.commandRejectionReason = request.commandRejectionReason
+        if request.allowsClientData, sources.requests != nil { overview.allowsClientData = true }
         return try .json(overview)
     }
 
@@ -65,7 +65,7 @@ enum DashboardRoutes {
     }
 
     /// Rejects cross-origin requests, which cannot read the events but could make the node generate them.
-    private static func checkSite(_ request: ControlRequest) throws(RouteTable.Rejection) {
+    private static func checkSameOrigin(_ request: ControlRequest) throws(RouteTable.Rejection) {
         let site = request.headers.first(name: "Sec-Fetch-Site") ?? "none"
         guard site == "none" || site == "same-origin" else {
             throw Rejection(.forbidden, "cross-origin event streams are not allowed")
@@ -78,11 +78,11 @@ enum DashboardRoutes {
 /// A slot is released when it is deinitialized.
 private final class WatcherSlots: Sendable {
     final class Slot: Sendable {
-        let places: WatcherSlots
+        let slots: WatcherSlots
 
-        init(_ places: WatcherSlots) { self.places = places }
+        init(_ slots: WatcherSlots) { self.slots = slots }
 
-        deinit { places.taken.withLock { $0 -= 1 } }
+        deinit { slots.taken.withLock { $0 -= 1 } }
     }
 
     private let max: Int

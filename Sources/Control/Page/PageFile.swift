@@ -24,7 +24,7 @@ struct DashboardAsset: Sendable {
     /// Security headers that restrict the dashboard to same-origin assets and requests.
     ///
     /// Other sites may neither frame the dashboard (clickjacking) nor load its assets.
-    static let protection: HTTPHeaders = [
+    static let securityHeaders: HTTPHeaders = [
         "Content-Security-Policy":
             "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
             + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",

@@ -11,11 +11,11 @@ import Synchronization
 package final class DashboardProxy: Sendable {
     /// Authenticates requests and forwards them to the node.
     fileprivate final class Forwarder: Sendable {
-        let visitor: Mutex<DashboardSession>
+        let session: Mutex<DashboardSession>
         let client: AdminClient
 
-        init(_ visitor: DashboardSession, _ client: AdminClient) {
-            self.visitor = Mutex(visitor)
+        init(_ session: DashboardSession, _ client: AdminClient) {
+            self.session = Mutex(session)
             self.client = client
         }
     }
@@ -31,11 +31,11 @@ package final class DashboardProxy: Sendable {
     ///   - group: The event loop group to run on.
     ///   - logger: Receives errors.
     package init(to client: AdminClient, port: Int, group: any EventLoopGroup, logger: Logger) {
-        let (visitor, path) = DashboardSession.random()
-        let asking = Forwarder(visitor, client)
+        let (session, path) = DashboardSession.random()
+        let forwarder = Forwarder(session, client)
         self.path = path
         server = ControlServer(name: "page", endpoint: .ip("127.0.0.1", port: port), group: group, logger: logger) {
-            await asking.respond(to: $0)
+            await forwarder.respond(to: $0)
         }
     }
 
@@ -56,7 +56,7 @@ extension DashboardProxy.Forwarder {
     /// An HTML page that redirects from the single-use link to the dashboard.
     ///
     /// After an HTTP redirect, browsers would attribute the request to the linking site and omit the cookie.
-    private static let welcome = """
+    private static let redirectPage = """
         <!doctype html>
         <meta charset="utf-8">
         <meta http-equiv="refresh" content="0;url=./">
@@ -70,54 +70,54 @@ extension DashboardProxy.Forwarder {
     ]
 
     fileprivate func respond(to request: ControlRequest) async -> ControlResponse {
-        let (decision, cookie) = visitor.withLock { ($0.decide(request), $0.cookie) }
-        switch decision {
-        case .refuse(let status, let message): return .error(status, message)
-        case .welcome:
-            let file = DashboardAsset(path: "/", type: "text/html; charset=utf-8", body: ByteBuffer(string: Self.welcome))
-            var response = ControlResponse.page(file)
+        let (verdict, cookie) = session.withLock { ($0.authorize(request), $0.cookie) }
+        switch verdict {
+        case .reject(let status, let message): return .error(status, message)
+        case .startSession:
+            let file = DashboardAsset(path: "/", type: "text/html; charset=utf-8", body: ByteBuffer(string: Self.redirectPage))
+            var response = ControlResponse.asset(file)
             response.headers.add(name: "Set-Cookie", value: cookie)
             return response
-        case .pass(let path): return await pass(request, to: path)
+        case .forward(let path): return await forward(request, to: path)
         }
     }
 
-    private func pass(_ request: ControlRequest, to path: String) async -> ControlResponse {
+    private func forward(_ request: ControlRequest, to path: String) async -> ControlResponse {
         let query = request.query.isEmpty ? "" : "?\(request.query)"
         switch request.method {
         case .GET where path == "/v1/cluster/events":
-            let first = await ask(.GET, "/v1/cluster\(query)")
+            let first = await send(.GET, "/v1/cluster\(query)")
             guard first.status == .ok else { return first }
             return .events(first) {
-                let next = await self.ask(.GET, "/v1/cluster\(query)")
+                let next = await self.send(.GET, "/v1/cluster\(query)")
                 // After an error the dashboard reconnects and receives the error as a response.
                 return next.status == .ok ? next.body : nil
             }
         case .GET where Self.reports.contains(path):
-            return await ask(.GET, path + query)
+            return await send(.GET, path + query)
         case .GET:
             guard var file = DashboardAsset.all.first(where: { $0.path == path }) else { break }
-            let answer = await ask(.GET, path)
-            guard answer.status == .ok else { return answer }
-            file.body = answer.body
-            return .page(file)
+            let response = await send(.GET, path)
+            guard response.status == .ok else { return response }
+            file.body = response.body
+            return .asset(file)
         case .PUT where BackendPath.matches(path):
-            return await ask(.PUT, path, String(decoding: request.body, as: UTF8.self))
+            return await send(.PUT, path, String(decoding: request.body, as: UTF8.self))
         case .POST where path == BanRoutes.path, .DELETE where path == BanRoutes.path:
-            return await ask(request.method, path, BanRoutes.naming(AdminClient.operatorAddress, in: request.body))
+            return await send(request.method, path, BanRoutes.addingOperatorAddress(AdminClient.operatorAddress, in: request.body))
         default: break
         }
         return .error(.notFound, "the dashboard does not serve \(request.method) \(path)")
     }
 
     /// Sends a request to the node from the blocking thread pool.
-    private func ask(_ method: HTTPMethod, _ target: String, _ json: String? = nil) async -> ControlResponse {
+    private func send(_ method: HTTPMethod, _ target: String, _ json: String? = nil) async -> ControlResponse {
         let client = self.client
         do {
-            let answer = try await NIOThreadPool.singleton.runIfActive {
-                try client.pass(method.rawValue, target, json)
+            let response = try await NIOThreadPool.singleton.runIfActive {
+                try client.forward(method.rawValue, target, json)
             }
-            return .passed(HTTPResponseStatus(statusCode: answer.status), answer.body)
+            return .forwarded(HTTPResponseStatus(statusCode: response.status), response.body)
         } catch {
             return .error(.serviceUnavailable, "\(error)")
         }

@@ -8,7 +8,7 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     /// Negative if it has expired, nil if there is none.
     package var expiresSeconds: Int?
     /// Seconds until the next order, or 0 if one is due.
-    package var nextSeconds: Int?
+    package var renewalSeconds: Int?
     /// The member that is currently ordering a certificate, if any.
     package var orderedBy: String?
     /// The number of failed attempts since the last issuance.
@@ -16,7 +16,7 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     /// The error of the last attempt, if it failed.
     package var error: String?
     /// The ACME challenge type, or nil if the node does not report it.
-    package var proof: String?
+    package var challengeType: String?
 
     package init() {}
 
@@ -24,31 +24,31 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
         name: String,
         issuer: String?,
         expiresSeconds: Int?,
-        nextSeconds: Int?,
+        renewalSeconds: Int?,
         orderedBy: String?,
         failures: Int,
         error: String?,
-        proof: String? = nil
+        challengeType: String? = nil
     ) {
         self.name = name
         self.issuer = issuer
         self.expiresSeconds = expiresSeconds
-        self.nextSeconds = nextSeconds
+        self.renewalSeconds = renewalSeconds
         self.orderedBy = orderedBy
         self.failures = failures
         self.error = error
-        self.proof = proof
+        self.challengeType = challengeType
     }
 
     package mutating func fields(_ json: inout JSONFields) throws {
         try json.value("name", &name)
         try json.nullable("issuer", &issuer)
         try json.nullable("expires_seconds", &expiresSeconds)
-        try json.nullable("next_seconds", &nextSeconds)
+        try json.nullable("next_seconds", &renewalSeconds)
         try json.nullable("ordered_by", &orderedBy)
         try json.value("failures", &failures)
         try json.nullable("error", &error)
-        try json.optional("proof", &proof)
+        try json.optional("proof", &challengeType)
     }
 }
 

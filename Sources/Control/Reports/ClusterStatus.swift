@@ -34,20 +34,20 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
         /// The configured seed address, or the member's name.
         package var name = ""
         /// A machine-readable code, such as `other_key` or `tcp_blocked`.
-        package var trouble = ""
+        package var code = ""
         /// A description of the problem and its remedy.
-        package var text = ""
+        package var message = ""
 
         package init() {}
 
-        package init(name: String, trouble: String, text: String) {
-            (self.name, self.trouble, self.text) = (name, trouble, text)
+        package init(name: String, code: String, message: String) {
+            (self.name, self.code, self.message) = (name, code, message)
         }
 
         package mutating func fields(_ json: inout JSONFields) throws {
             try json.value("name", &name)
-            try json.value("trouble", &trouble)
-            try json.value("text", &text)
+            try json.value("trouble", &code)
+            try json.value("text", &message)
         }
     }
 

@@ -18,7 +18,7 @@ package struct OverrideReport: Sendable, Equatable, JSONRecord {
     /// The node on which the override was made.
     package var origin = ""
     /// The creation time in Unix seconds.
-    package var decidedAt = 0.0
+    package var createdAt = 0.0
     /// Seconds until the override expires, or nil for never.
     package var expiresSeconds: Double?
     /// Whether the override also ends after service discovery has omitted the backend for a while.
@@ -32,7 +32,7 @@ package struct OverrideReport: Sendable, Equatable, JSONRecord {
         try json.value("change", &change)
         try json.nullable("weight", &weight)
         try json.value("origin", &origin)
-        try json.value("decided_at", &decidedAt)
+        try json.value("decided_at", &createdAt)
         try json.nullable("expires_seconds", &expiresSeconds)
         try json.value("ends_with_address", &endsWithAddress)
     }
@@ -40,7 +40,7 @@ package struct OverrideReport: Sendable, Equatable, JSONRecord {
 
 /// The body of `/v1/decisions`.
 struct OverridesDocument: Codable {
-    var decisions: [OverrideReport]
+    var overrides: [OverrideReport]
 
-    private enum CodingKeys: String, CodingKey { case decisions }
+    private enum CodingKeys: String, CodingKey { case overrides = "decisions" }
 }

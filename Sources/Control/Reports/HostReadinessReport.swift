@@ -5,16 +5,16 @@
 package struct HostReadinessReport: Sendable, Equatable, Codable {
     /// The name of the responding instance.
     package var instance: String
-    package var own: ReadinessReport
+    package var local: ReadinessReport
     /// The readiness of the host's other instances, by name.
     package var siblings: [String: ReadinessReport.Check]
 
     /// Whether any instance on the host is ready.
-    package var ready: Bool { own.ready || siblings.values.contains(where: \.ok) }
+    package var ready: Bool { local.ready || siblings.values.contains(where: \.ok) }
 
-    package init(instance: String, own: ReadinessReport, siblings: [String: ReadinessReport.Check]) {
+    package init(instance: String, local: ReadinessReport, siblings: [String: ReadinessReport.Check]) {
         self.instance = instance
-        self.own = own
+        self.local = local
         self.siblings = siblings
     }
 
@@ -28,7 +28,7 @@ package struct HostReadinessReport: Sendable, Equatable, Codable {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         typealias Checks = [String: ReadinessReport.Check]
         instance = try container.decode(String.self, forKey: .instance)
-        own = ReadinessReport(checks: try container.decode(Checks.self, forKey: .checks))
+        local = ReadinessReport(checks: try container.decode(Checks.self, forKey: .checks))
         siblings = try container.decode(Checks.self, forKey: .siblings)
     }
 
@@ -37,8 +37,8 @@ package struct HostReadinessReport: Sendable, Equatable, Codable {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(ready, forKey: .ready)
         try container.encode(instance, forKey: .instance)
-        try container.encode(own.ready, forKey: .instanceReady)
-        try container.encode(own.checks, forKey: .checks)
+        try container.encode(local.ready, forKey: .instanceReady)
+        try container.encode(local.checks, forKey: .checks)
         try container.encode(siblings, forKey: .siblings)
     }
 }

@@ -116,7 +116,7 @@ struct JSONBuffer {
             case "\t": append(literal: "\\t")
             case "\u{8}": append(literal: "\\b")
             case "\u{C}": append(literal: "\\f")
-            case _ where TextSanitizer.isHarmless(scalar): bytes += UTF8.encode(scalar) ?? .init()
+            case _ where TextSanitizer.isSafeToDisplay(scalar): bytes += UTF8.encode(scalar) ?? .init()
             default:
                 for unit in String(scalar).utf16 {
                     bytes += "\\u\(String(0x1_0000 + Int(unit), radix: 16).dropFirst())".utf8

@@ -3,7 +3,7 @@ import FoundationEssentials
 /// Encodes canonical JSON, with sorted keys and a trailing line feed, and decodes JSON.
 enum JSONDocument {
     static func encode(_ value: some Encodable) throws -> [UInt8] {
-        try JSONWriter.text(of: value, showsTraffic: value is any TrafficDocument) + [UInt8(ascii: "\n")]
+        try JSONWriter.bytes(of: value, includesTraffic: value is any TrafficDocument) + [UInt8(ascii: "\n")]
     }
 
     /// Decodes a value, or throws `DecodingError`.

@@ -43,18 +43,18 @@ package struct JSONFields {
     static let trafficKey = CodingUserInfoKey(rawValue: "traffic")
 
     /// Whether the object is a part of a ``TrafficDocument``.
-    let showsTraffic: Bool
+    let includesTraffic: Bool
     private let input: KeyedDecodingContainer<Key>?
     /// The writer and the object's nesting depth, when encoding.
     private var output: (writer: JSONWriter, depth: Int)?
 
     fileprivate init(_ decoder: any Decoder) throws {
-        showsTraffic = Self.trafficKey.map { decoder.userInfo[$0] != nil } ?? false
+        includesTraffic = Self.trafficKey.map { decoder.userInfo[$0] != nil } ?? false
         input = try decoder.container(keyedBy: Key.self)
     }
 
     fileprivate init(_ writer: JSONWriter) {
-        showsTraffic = writer.showsTraffic
+        includesTraffic = writer.includesTraffic
         input = nil
         output = (writer, writer.beginObject())
     }
@@ -74,11 +74,11 @@ package struct JSONFields {
     ///
     /// Nil is omitted in a ``TrafficDocument`` and encoded as null elsewhere.
     mutating func value<Value: Codable>(_ name: String, _ value: inout Value?) throws {
-        if showsTraffic { try optional(name, &value) } else { try nullable(name, &value) }
+        if includesTraffic { try optional(name, &value) } else { try nullable(name, &value) }
     }
 
     /// Codes a field that older releases omit, in which case it decodes as `missing`.
-    mutating func added<Value: Codable>(_ name: String, _ value: inout Value, missing: Value) throws {
+    mutating func defaulted<Value: Codable>(_ name: String, _ value: inout Value, missing: Value) throws {
         if let input { value = try input.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) ?? missing }
         try write(name, value)
     }

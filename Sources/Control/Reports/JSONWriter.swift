@@ -8,29 +8,29 @@ final class JSONWriter: Encoder {
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
     /// Whether the document is a ``TrafficDocument``.
-    let showsTraffic: Bool
-    private(set) var text = JSONBuffer()
+    let includesTraffic: Bool
+    private(set) var buffer = JSONBuffer()
 
-    private init(showsTraffic: Bool) { self.showsTraffic = showsTraffic }
+    private init(includesTraffic: Bool) { self.includesTraffic = includesTraffic }
 
     /// Encodes a value.
     ///
     /// Throws `EncodingError` for infinity and NaN.
-    static func text(of value: some Encodable, showsTraffic: Bool = false) throws -> [UInt8] {
-        let writer = JSONWriter(showsTraffic: showsTraffic)
+    static func bytes(of value: some Encodable, includesTraffic: Bool = false) throws -> [UInt8] {
+        let writer = JSONWriter(includesTraffic: includesTraffic)
         try writer.encode(value)
-        return writer.text.bytes
+        return writer.buffer.bytes
     }
 
     /// Begins an object, whose members ``encode(_:for:depth:)`` writes; returns its depth.
     func beginObject() -> Int {
-        text.begin(isObject: true)
-        return text.depth
+        buffer.begin(isObject: true)
+        return buffer.depth
     }
 
     /// Writes a member of the object at a depth.
     func encode(_ value: some Encodable, for key: String, depth: Int) throws {
-        text.beginMember(key, depth: depth)
+        buffer.beginMember(key, depth: depth)
         try encode(value)
     }
 
@@ -39,46 +39,46 @@ final class JSONWriter: Encoder {
     }
 
     func unkeyedContainer() -> any UnkeyedEncodingContainer {
-        text.begin(isObject: false)
-        return JSONArrayWriter(writer: self, depth: text.depth)
+        buffer.begin(isObject: false)
+        return JSONArrayWriter(writer: self, depth: buffer.depth)
     }
 
     func singleValueContainer() -> any SingleValueEncodingContainer { self }
 
     fileprivate func begin(_ key: some CodingKey, depth: Int) -> JSONWriter {
-        text.beginMember(key.stringValue, depth: depth)
+        buffer.beginMember(key.stringValue, depth: depth)
         return self
     }
 
     fileprivate func beginElement(depth: Int) -> JSONWriter {
-        text.beginElement(depth: depth)
+        buffer.beginElement(depth: depth)
         return self
     }
 }
 
 extension JSONWriter: SingleValueEncodingContainer {
-    func encodeNil() { text.append(literal: "null") }
-    func encode(_ value: Bool) { text.append(literal: value ? "true" : "false") }
-    func encode(_ value: String) { text.append(value) }
-    func encode(_ value: Double) throws { try text.append(value) }
-    func encode(_ value: Float) throws { try text.append(value) }
-    func encode(_ value: Int) { text.append(value) }
-    func encode(_ value: Int8) { text.append(value) }
-    func encode(_ value: Int16) { text.append(value) }
-    func encode(_ value: Int32) { text.append(value) }
-    func encode(_ value: Int64) { text.append(value) }
-    func encode(_ value: UInt) { text.append(value) }
-    func encode(_ value: UInt8) { text.append(value) }
-    func encode(_ value: UInt16) { text.append(value) }
-    func encode(_ value: UInt32) { text.append(value) }
-    func encode(_ value: UInt64) { text.append(value) }
+    func encodeNil() { buffer.append(literal: "null") }
+    func encode(_ value: Bool) { buffer.append(literal: value ? "true" : "false") }
+    func encode(_ value: String) { buffer.append(value) }
+    func encode(_ value: Double) throws { try buffer.append(value) }
+    func encode(_ value: Float) throws { try buffer.append(value) }
+    func encode(_ value: Int) { buffer.append(value) }
+    func encode(_ value: Int8) { buffer.append(value) }
+    func encode(_ value: Int16) { buffer.append(value) }
+    func encode(_ value: Int32) { buffer.append(value) }
+    func encode(_ value: Int64) { buffer.append(value) }
+    func encode(_ value: UInt) { buffer.append(value) }
+    func encode(_ value: UInt8) { buffer.append(value) }
+    func encode(_ value: UInt16) { buffer.append(value) }
+    func encode(_ value: UInt32) { buffer.append(value) }
+    func encode(_ value: UInt64) { buffer.append(value) }
 
     func encode(_ value: some Encodable) throws {
-        let (depth, start) = (text.depth, text.bytes.count)
+        let (depth, start) = (buffer.depth, buffer.bytes.count)
         try value.encode(to: self)
-        text.end(downTo: depth)
+        buffer.end(downTo: depth)
         // The value has no properties.
-        if text.bytes.count == start { text.append(literal: "{}") }
+        if buffer.bytes.count == start { buffer.append(literal: "{}") }
     }
 }
 

@@ -30,7 +30,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
     /// The member's gossip protocol version, or nil until it has reported one.
     package var protocolNumber: Int?
     /// Whether this is the responding node.
-    package var isOwn = false
+    package var isLocal = false
 
     package enum State: String, Sendable, Equatable, Codable, CaseIterable {
         case alive = "alive"
@@ -61,7 +61,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
         goneSeconds: Double? = nil,
         tcpOnly: Bool = false,
         protocolNumber: Int? = nil,
-        isOwn: Bool = false
+        isLocal: Bool = false
     ) {
         self.name = name
         self.state = state
@@ -79,7 +79,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
         self.goneSeconds = goneSeconds
         self.tcpOnly = tcpOnly
         self.protocolNumber = protocolNumber
-        self.isOwn = isOwn
+        self.isLocal = isLocal
     }
 
     package mutating func fields(_ json: inout JSONFields) throws {
@@ -99,7 +99,7 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
         try json.nullable("gone_seconds", &goneSeconds)
         try json.value("tcp_only", &tcpOnly)
         try json.nullable("protocol", &protocolNumber)
-        try json.value("self", &isOwn)
+        try json.value("self", &isLocal)
     }
 }
 

@@ -46,16 +46,16 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
     /// All known members, sorted by name.
     package var members: [MemberReport] = []
     /// Live members that did not respond, so their statistics are missing.
-    package var silent: [String] = []
+    package var unresponsive: [String] = []
     /// Live members whose release is too old to report statistics.
-    package var older: [String] = []
+    package var outdated: [String] = []
     package var report = NodeReport()
     /// Nil before the first rollout.
     package var rollouts: RolloutsDocument?
     /// The reason the caller may not send commands, or nil if it may.
-    var commandsRefused: String?
+    var commandRejectionReason: String?
     /// True if the caller may read requests, top lists and bans, otherwise nil.
-    package internal(set) var showsPeople: Bool?
+    package internal(set) var allowsClientData: Bool?
 
     package init() {}
 
@@ -65,18 +65,18 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
         try json.optional("member", &member)
         try json.optional("cluster", &cluster)
         try json.value("members", &members)
-        try json.value("silent", &silent)
-        try json.value("older", &older)
-        try json.optional("commands_refused", &commandsRefused)
+        try json.value("silent", &unresponsive)
+        try json.value("older", &outdated)
+        try json.optional("commands_refused", &commandRejectionReason)
         try json.optional("rollouts", &rollouts)
-        try json.optional("shows_clients", &showsPeople)
+        try json.optional("shows_clients", &allowsClientData)
         try json.value("traffic", &report.traffic)
         try json.value("pools", &report.pools)
         try json.value("listeners", &report.listeners)
         try json.value("certificates", &report.certificates)
         try json.value("messages", &report.messages)
-        var faults = report.faults.isEmpty ? nil : report.faults
-        try json.optional("faults", &faults)
-        report.faults = faults ?? []
+        var sourceErrors = report.originErrors.isEmpty ? nil : report.originErrors
+        try json.optional("faults", &sourceErrors)
+        report.originErrors = sourceErrors ?? []
     }
 }

@@ -8,26 +8,26 @@ package struct ConnectivityReport: Sendable, Equatable, Codable {
         /// Whether the member is alive.
         ///
         /// If not, it died within the last ten minutes.
-        package var living: Bool
-        package var answer: ResponseStatus
+        package var isAlive: Bool
+        package var response: ResponseStatus
 
-        private enum CodingKeys: String, CodingKey { case name, address, living, answer }
+        private enum CodingKeys: String, CodingKey { case name, address, isAlive = "living", response = "answer" }
 
-        package init(name: String, address: String, living: Bool = true, answer: ResponseStatus = .told) {
+        package init(name: String, address: String, isAlive: Bool = true, response: ResponseStatus = .responded) {
             self.name = name
             self.address = address
-            self.living = living
-            self.answer = answer
+            self.isAlive = isAlive
+            self.response = response
         }
     }
 
     /// Whether a member reported which peers it can reach.
     package enum ResponseStatus: String, Sendable, Equatable, Codable {
-        case told = "told"
+        case responded = "told"
         /// The member's release does not support the check.
-        case older = "older"
+        case outdated = "older"
         /// The member was unreachable over TCP or timed out.
-        case silent = "silent"
+        case unresponsive = "silent"
     }
 
     /// A path between two members on which UDP or TCP is blocked or could not be verified.
@@ -66,16 +66,16 @@ package struct ConnectivityReport: Sendable, Equatable, Codable {
     /// The number of paths on which both UDP and TCP get through.
     package var passing: Int
     /// The paths from responding members that did not pass.
-    package var faults: [FailedPath]
+    package var failedPaths: [FailedPath]
 
-    private enum CodingKeys: String, CodingKey { case members, passing, faults }
+    private enum CodingKeys: String, CodingKey { case members, passing, failedPaths = "faults" }
 
-    package init(members: [Member], passing: Int, faults: [FailedPath]) {
+    package init(members: [Member], passing: Int, failedPaths: [FailedPath]) {
         self.members = members
         self.passing = passing
-        self.faults = faults
+        self.failedPaths = failedPaths
     }
 
     /// Whether no path failed and no member was unresponsive.
-    package var isGood: Bool { faults.isEmpty && !members.contains { $0.answer == .silent } }
+    package var isHealthy: Bool { failedPaths.isEmpty && !members.contains { $0.response == .unresponsive } }
 }

@@ -9,11 +9,11 @@ extension PoolReport: JSONRecord {
         try json.value("name", &name)
         try json.value("algorithm", &algorithm)
         try json.optional("origin", &origin)
-        if json.showsTraffic {
+        if json.includesTraffic {
             try json.value("waiting", &waiting)
             try json.value("traffic", &traffic)
-            var (states, shown) = (states, areBackendsLeftOut ? nil : backends)
-            var instead = areBackendsLeftOut ? troubled : nil
+            var (states, shown) = (states, omitsBackends ? nil : backends)
+            var instead = omitsBackends ? failingBackends : nil
             try json.value("states", &states)
             try json.optional("backends", &shown)
             try json.optional("troubled", &instead)
@@ -37,12 +37,12 @@ extension PoolReport {
     }
 
     /// The maximum number of down backends to list.
-    private static var troubledMax: Int { 3 }
+    private static var downBackendsMax: Int { 3 }
 
     /// A summary for a pool whose backends are omitted: the first few that are down, then the one with the highest
     /// failure rate.
-    private var troubled: [FailingBackend]? {
-        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.troubledMax)
+    private var failingBackends: [FailingBackend]? {
+        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.downBackendsMax)
         let worst = backends.lazy.filter { $0.state != .down && $0.traffic.failuresPerSecond > 0 }
             .max { $0.traffic.failuresPerSecond < $1.traffic.failuresPerSecond }
         let all = Array(down) + [worst].compactMap(\.self)
@@ -59,20 +59,20 @@ extension BackendReport: JSONRecord {
         try json.value("state", &state)
         try json.value("last_success", &lastSuccess)
         try json.value("weight", &weight)
-        try json.added("configured_weight", &configuredWeight, missing: weight)
-        try json.added("keeps_sessions", &keepsSessions, missing: false)
-        var number = sessions?.number
+        try json.defaulted("configured_weight", &configuredWeight, missing: weight)
+        try json.defaulted("keeps_sessions", &keepsSessions, missing: false)
+        var number = sessions?.estimate
         try json.optional("sessions", &number)
         sessions = sessions ?? number.map(SessionCount.init)
-        if json.showsTraffic {
+        if json.includesTraffic {
             try json.optional("reason", &reason)
             try json.value("down_seconds", &downSeconds)
-            try json.value("warmth", &warmth)
-            try json.optional("weight_decision", &weightDecision)
-            try json.optional("drain_decision", &drainInForce)
+            try json.value("warmth", &slowStartPercent)
+            try json.optional("weight_decision", &weightOverride)
+            try json.optional("drain_decision", &activeDrain)
             try json.value("traffic", &traffic)
             try json.value("in_flight_here", &inFlight.local)
-            try json.optional("elsewhere", &elsewhere)
+            try json.optional("elsewhere", &differingStates)
         } else {
             try json.nullable("down", &down)
             try json.nullable("override", &override)
@@ -87,8 +87,8 @@ extension BackendReport: JSONRecord {
 extension BackendReport {
     /// The weight and drain overrides, or nil if there are none.
     fileprivate var override: Override? {
-        get { weightDecision == nil && drainDecision == nil ? nil : Override(weightDecision, drainDecision) }
-        set { (weightDecision, drainDecision) = (newValue?.weight, newValue?.drain) }
+        get { weightOverride == nil && drainOverride == nil ? nil : Override(weightOverride, drainOverride) }
+        set { (weightOverride, drainOverride) = (newValue?.weight, newValue?.drain) }
     }
 
     fileprivate struct Override: JSONRecord {
@@ -111,7 +111,7 @@ extension BackendReport {
 extension BackendReport.ActiveOverride: JSONRecord {
     package mutating func fields(_ json: inout JSONFields) throws {
         try json.value("origin", &origin)
-        if json.showsTraffic {
+        if json.includesTraffic {
             var seconds = expiresSeconds.map { UInt64(clamping: $0) }
             try json.optional("expires_seconds", &seconds)
             expiresSeconds = seconds.map { Double($0) }
@@ -138,7 +138,7 @@ extension PoolReport.Source: JSONRecord {
 struct PoolsDocument: Codable {
     var pools: [PoolReport]
     /// The errors of configuration sources other than the main file, or nil if there are none.
-    var faults: [OriginDiagnostic]?
+    var sourceErrors: [OriginDiagnostic]?
 
-    private enum CodingKeys: String, CodingKey { case pools, faults }
+    private enum CodingKeys: String, CodingKey { case pools, sourceErrors = "faults" }
 }

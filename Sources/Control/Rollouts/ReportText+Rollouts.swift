@@ -4,9 +4,9 @@ extension ReportFormatter {
     /// The lines of `apus rollout list`; `now` is the time in seconds since 1970.
     package static func rollouts(_ report: RolloutsDocument, now: Double) -> [String] {
         var rollouts = TextTable([("NUMBER", .left), ("STATE", .left), ("AGO", .left), ("BY", .left), ("NOTE", .left)])
-        for (place, rollout) in report.rollouts.enumerated() {
+        for (index, rollout) in report.rollouts.enumerated() {
             let isSuperseded =
-                place > 0 && (rollout.state == "running" || report.rollouts[place - 1].number == rollout.number)
+                index > 0 && (rollout.state == "running" || report.rollouts[index - 1].number == rollout.number)
             let mark = rollout.number == report.settled && !isSuperseded ? " *" : ""
             rollouts.add([
                 "\(rollout.number)\(mark)", isSuperseded ? "superseded" : rollout.state,
@@ -15,18 +15,18 @@ extension ReportFormatter {
         }
         var members = TextTable([("NODE", .left), ("HOST", .left), ("SERVES", .left), ("", .left)])
         for member in report.members {
-            members.add([member.name, member.host, served(by: member), member.errors?.first ?? ""])
+            members.add([member.name, member.host, servedRevision(by: member), member.errors?.first ?? ""])
         }
-        let reasons = (report.rollouts.first?.reasons ?? []).map { TextSanitizer.of("\(report.rollouts[0].number): \($0)") }
+        let reasons = (report.rollouts.first?.reasons ?? []).map { TextSanitizer.sanitize("\(report.rollouts[0].number): \($0)") }
         return (report.rollouts.isEmpty ? ["no rollouts"] : rollouts.lines) + reasons + [""] + members.lines
     }
 
-    package static func served(by member: RolloutsDocument.Member) -> String {
-        switch member.part {
-        case .takes: member.serves.map { "\($0)" } ?? "no shared revision"
-        case .own: "local file: no rollout section"
-        case .earlier: "local file: an earlier release, or no cluster.key_file"
-        case .silent: "no response"
+    package static func servedRevision(by member: RolloutsDocument.Member) -> String {
+        switch member.participation {
+        case .participating: member.revision.map { "\($0)" } ?? "no shared revision"
+        case .notConfigured: "local file: no rollout section"
+        case .unsupported: "local file: an earlier release, or no cluster.key_file"
+        case .unresponsive: "no response"
         }
     }
 }

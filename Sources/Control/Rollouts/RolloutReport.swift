@@ -35,11 +35,11 @@ package struct RolloutReport: Sendable, Equatable, Codable {
     package init(_ rollout: Rollout) {
         func seconds(_ time: UInt64) -> Double? { time == 0 ? nil : Double(time) / 1_000 }
         (id, number, hash, base) = (
-            String(rollout.id, radix: 16), rollout.edition.number, rollout.edition.hash, rollout.base?.number
+            String(rollout.id, radix: 16), rollout.revision.number, rollout.revision.hash, rollout.base?.number
         )
         (state, steps) = (rollout.state.rawValue, rollout.steps.map { Step(hosts: $0.hosts, began: seconds($0.began)) })
         (began, ended) = (seconds(rollout.times.began) ?? 0, seconds(rollout.times.ended))
-        (by, note, reasons) = (rollout.wish.by, rollout.wish.note, rollout.reasons)
+        (by, note, reasons) = (rollout.options.author, rollout.options.note, rollout.reasons)
     }
 }
 
@@ -48,25 +48,25 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     /// The rollout state of a live member.
     package struct Member: Sendable, Equatable, Codable {
         package enum Participation: String, Sendable, Codable {
-            case takes = "takes"
+            case participating = "takes"
             /// The host's configuration has no `rollout` section.
-            case own = "own"
+            case notConfigured = "own"
             /// The member's release does not support rollouts, or the cluster has no key.
-            case earlier = "earlier"
-            case silent = "silent"
+            case unsupported = "earlier"
+            case unresponsive = "silent"
         }
 
         package var name: String
         package var host: String
-        package var part: Participation
+        package var participation: Participation
         /// The revision that the member serves.
-        package var serves: Int?
+        package var revision: Int?
         package var errors: [String]?
 
-        private enum CodingKeys: String, CodingKey { case name, host, part, serves, errors }
+        private enum CodingKeys: String, CodingKey { case name, host, participation = "part", revision = "serves", errors }
 
-        package init(name: String, host: String, part: Participation, serves: Int? = nil, errors: [String]? = nil) {
-            (self.name, self.host, self.part, self.serves, self.errors) = (name, host, part, serves, errors)
+        package init(name: String, host: String, participation: Participation, revision: Int? = nil, errors: [String]? = nil) {
+            (self.name, self.host, self.participation, self.revision, self.errors) = (name, host, participation, revision, errors)
         }
     }
 
@@ -84,14 +84,14 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 
     private enum CodingKeys: String, CodingKey { case rollouts, settled, members, progress, id }
 
-    package init(_ book: RolloutHistory, members: [Member], progress: String?) {
+    package init(_ history: RolloutHistory, members: [Member], progress: String?) {
         (rollouts, settled, self.members, self.progress) = (
-            book.rollouts.map(RolloutReport.init), book.settled?.number, members, progress
+            history.rollouts.map(RolloutReport.init), history.stable?.number, members, progress
         )
     }
 
     /// A copy without authors, notes and errors, safe for any dashboard viewer.
-    package var withoutTexts: Self {
+    package var redacted: Self {
         var plain = self
         for index in rollouts.indices {
             (plain.rollouts[index].by, plain.rollouts[index].note, plain.rollouts[index].reasons) = (nil, nil, nil)
@@ -108,14 +108,14 @@ package enum RolloutTarget: Sendable, Equatable {
     /// An earlier revision.
     ///
     /// Nil selects the previous revision, or aborts a running rollout.
-    case earlier(Int?)
+    case rollback(Int?)
 }
 
 /// The reason a rollout command was rejected.
 package struct RolloutCommandError: Error {
-    package var text: String
+    package var message: String
 
-    package init(_ text: String) { self.text = text }
+    package init(_ message: String) { self.message = message }
 }
 
 /// Lists and starts rollouts for the admin API.
@@ -124,7 +124,7 @@ package protocol RolloutAdmin: Sendable {
     /// Receives the next chunk of a packed bundle.
     func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
     /// Starts or aborts a rollout and returns its ID.
-    func begin(_ subject: RolloutTarget, _ wish: Rollout.Options) async throws(RolloutCommandError) -> UInt64
+    func begin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64
     /// Returns the packed bundle of a revision, or of the served revision if `number` is nil.
     func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8]
 }

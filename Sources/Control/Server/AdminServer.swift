@@ -36,7 +36,7 @@ package final class AdminServer: Service {
                 name: "admin",
                 endpoint: endpoint,
                 routes: routes,
-                admission: AdminAccessPolicy(at: endpoint, access: access, tokens: tokens, rolloutTokens: rolloutTokens),
+                accessPolicy: AdminAccessPolicy(at: endpoint, access: access, tokens: tokens, rolloutTokens: rolloutTokens),
                 group: group,
                 logger: logger
             )

@@ -13,7 +13,7 @@ enum RenewalPath {
 
     static func name(in path: String) throws(CommandBody.ParseError) -> String {
         guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count).dropLast(suffix.count)) else {
-            throw AdminPathSegment.problem
+            throw AdminPathSegment.decodingError
         }
         return name.lowercased()
     }

@@ -18,12 +18,12 @@ enum CommandRoutes {
     /// `DELETE /v1/members/{member}`.
     static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         [
-            command(.PUT, .backend, .openCommand) { try await override($0, sources) },
-            command(.PUT, .exactly("/v1/node"), .openCommand) { request in
+            command(.PUT, .backend, .legacyCommand) { try await override($0, sources) },
+            command(.PUT, .exactly("/v1/node"), .legacyCommand) { request in
                 try check(await sources.nodeDrain(CommandBody.drain(request.body)))
                 return try .json(await sources.status())
             },
-            command(.POST, .exactly("/v1/reload"), .openCommand) { request in
+            command(.POST, .exactly("/v1/reload"), .legacyCommand) { request in
                 try CommandBody.checkEmpty(request.body)
                 return try await reload(sources)
             },
@@ -47,7 +47,7 @@ enum CommandRoutes {
         _ method: HTTPMethod,
         _ path: RouteTable.Path,
         _ use: RouteTable.AccessLevel = .command,
-        act: @escaping @Sendable (ControlRequest) async throws -> ControlResponse
+        handler: @escaping @Sendable (ControlRequest) async throws -> ControlResponse
     ) -> RouteTable.Entry {
         .init(method: method, path: path, use: use) { request in
             let types = request.headers["Content-Type"].joined(separator: ", ")
@@ -55,7 +55,7 @@ enum CommandRoutes {
                 throw Rejection(.unsupportedMediaType, "a command must have Content-Type: application/json")
             }
             do {
-                return try await act(request)
+                return try await handler(request)
             } catch let problem as CommandBody.ParseError {
                 throw Rejection(.badRequest, problem.message)
             }
@@ -73,15 +73,15 @@ enum CommandRoutes {
         let outcome = await sources.override(command)
         try check(outcome)
         let backend = try? await find(target, in: sources)
-        let decision = await sources.decisions().first {
-            $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reported
+        let backendOverride = await sources.overrides().first {
+            $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reportedChange
         }
         return try .json(
             BackendCommandResponse(
                 pool: target.pool,
                 backend: backend,
-                notKept: outcome.reasonNotKept,
-                endsWithAddress: decision?.endsWithAddress
+                persistenceError: outcome.persistenceError,
+                endsWithAddress: backendOverride?.endsWithAddress
             )
         )
     }
@@ -90,12 +90,12 @@ enum CommandRoutes {
         switch await sources.reload() {
         case .applied: return try .json(await sources.status())
         case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
-        case .refused(let reasons):
-            var told = Array(reasons.prefix(reasonsMax))
-            if told.count < reasons.count { told.append("... and \(reasons.count - told.count) more") }
-            return try .refusal("the configuration was rejected; nothing has changed", told)
+        case .rejected(let reasons):
+            var reported = Array(reasons.prefix(reasonsMax))
+            if reported.count < reasons.count { reported.append("... and \(reasons.count - reported.count) more") }
+            return try .rejection("the configuration was rejected; nothing has changed", reported)
         case .incomplete(let reasons):
-            return try .refusal("the configuration was only partly applied", reasons)
+            return try .rejection("the configuration was only partly applied", reasons)
         }
     }
 
@@ -113,8 +113,8 @@ enum CommandRoutes {
     /// Throws the HTTP error for a failed command.
     static func check(_ outcome: CommandOutcome) throws(RouteTable.Rejection) {
         switch outcome {
-        case .done, .notKept: break
-        case .missing(let message): throw Rejection(.notFound, message)
+        case .done, .notPersisted: break
+        case .notFound(let message): throw Rejection(.notFound, message)
         case .conflict(let message): throw Rejection(.conflict, message)
         case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
         }

@@ -33,37 +33,37 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         /// Producing or sending a response.
         ///
         /// Next: streaming, reading or closed.
-        case answering
+        case responding
         /// Sending an open-ended response as data becomes available.
         ///
         /// Next: reading or closed.
-        case following
+        case streaming
         /// The final state, in which input is discarded.
-        case over
+        case closed
     }
 
     private let limits: Limits
     /// Produces the response to a request on the given event loop.
-    private let answer: (ControlRequest, any EventLoop) -> EventLoopFuture<ControlResponse>
+    private let respond: (ControlRequest, any EventLoop) -> EventLoopFuture<ControlResponse>
     /// Called after each response has been written.
-    private let taken: () -> Void
+    private let onResponseSent: () -> Void
     private var phase = Phase.reading
     /// The partially received request, or nil between requests.
     private var request: ControlRequest?
     /// How to close the connection after the current response, or nil to keep it alive.
-    private var ending: CloseMode?
+    private var closeMode: CloseMode?
     private var deadline: Scheduled<Void>?
     /// Whether the server is shutting down, so streaming responses must end.
-    private var isServerEnding = false
+    private var isShuttingDown = false
 
     init(
         limits: Limits,
-        answer: @escaping (ControlRequest, any EventLoop) -> EventLoopFuture<ControlResponse>,
-        taken: @escaping () -> Void = {}
+        respond: @escaping (ControlRequest, any EventLoop) -> EventLoopFuture<ControlResponse>,
+        onResponseSent: @escaping () -> Void = {}
     ) {
         self.limits = limits
-        self.answer = answer
-        self.taken = taken
+        self.respond = respond
+        self.onResponseSent = onResponseSent
     }
 
     /// Configures the channel's pipeline.
@@ -73,7 +73,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         var decoder = NIOHTTPDecoderLimitConfiguration()
         decoder.maxHeaderFieldSize = ControlLimits.headerSize
         decoder.maxHeaderListSize = ControlLimits.headerSize
-        decoder.maxHeaderFieldCount = ControlLimits.headerFields
+        decoder.maxHeaderFieldCount = ControlLimits.headerCount
         let pipeline = channel.pipeline.syncOperations
         try pipeline.configureHTTPServerPipeline(
             // SwiftNIO would respond to every decoder error, even after the final response.
@@ -87,12 +87,12 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     // MARK: Requests
 
     func channelActive(context: ChannelHandlerContext) {
-        allow(limits.idle, context)
+        resetTimeout(limits.idle, context)
         context.fireChannelActive()
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        phase = .over
+        phase = .closed
         deadline?.cancel()
         context.fireChannelInactive()
     }
@@ -104,27 +104,27 @@ final class ControlConnectionHandler: ChannelInboundHandler {
             begin(head, context)
         case .body(let bytes):
             request?.body += bytes.readableBytesView
-            if let request, request.body.count > limits.bodySize { refuse(context) }
+            if let request, request.body.count > limits.bodySize { rejectOversizedBody(context) }
         case .end:
             guard let request else { return }
             self.request = nil
-            phase = .answering
+            phase = .responding
             deadline?.cancel()
-            answer(request, context.eventLoop).assumeIsolated().whenSuccess { response in
+            respond(request, context.eventLoop).assumeIsolated().whenSuccess { response in
                 self.write(response, withBody: request.method != .HEAD, context)
             }
         }
     }
 
     private func begin(_ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
-        ending = head.isKeepAlive ? nil : .output
+        closeMode = head.isKeepAlive ? nil : .output
         // SwiftNIO would buffer all input after an upgrade request, so close after the response.
-        if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { ending = .all }
+        if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { closeMode = .all }
         if let length = head.headers.first(name: "Content-Length").flatMap({ Int($0) }), length > limits.bodySize {
-            refuse(context)
+            rejectOversizedBody(context)
             return
         }
-        allow(limits.exchange, context)
+        resetTimeout(limits.exchange, context)
         request = ControlRequest(head)
         request?.peer = context.remoteAddress?.ipAddress
         if head.version != .http1_0, head.headers.first(name: "Expect")?.lowercased() == "100-continue" {
@@ -134,10 +134,10 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     }
 
     /// Responds with 413 without waiting for the rest of the request.
-    private func refuse(_ context: ChannelHandlerContext) {
+    private func rejectOversizedBody(_ context: ChannelHandlerContext) {
         request = nil
-        phase = .answering
-        ending = .output
+        phase = .responding
+        closeMode = .output
         var response = ControlResponse.error(
             .payloadTooLarge,
             "the request body exceeds \(limits.bodySize) bytes"
@@ -148,13 +148,13 @@ final class ControlConnectionHandler: ChannelInboundHandler {
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if event is ShutdownEvent {
-            isServerEnding = true
-            if phase == .following { complete(context) }
+            isShuttingDown = true
+            if phase == .streaming { complete(context) }
             return
         }
         if event as? ChannelEvent == .inputClosed || event is EvictionEvent {
             // No more requests will be read, but the client may still be waiting for a response.
-            if phase == .answering { ending = ending ?? .output } else { context.close(promise: nil) }
+            if phase == .responding { closeMode = closeMode ?? .output } else { context.close(promise: nil) }
         }
         context.fireUserInboundEventTriggered(event)
     }
@@ -162,7 +162,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         // After any other error the channel closes by itself.
         guard error is HTTPParserError, phase == .reading else { return }
-        phase = .over
+        phase = .closed
         let head = HTTPResponseHead(
             version: .http1_1,
             status: .badRequest,
@@ -176,28 +176,28 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     // MARK: Responses
 
     private func write(_ response: ControlResponse, withBody: Bool, _ context: ChannelHandlerContext) {
-        allow(limits.exchange, context)
+        resetTimeout(limits.exchange, context)
         var head = HTTPResponseHead(version: .http1_1, status: response.status, headers: response.headers)
         head.headers.add(name: "Date", value: WallClock.now.httpDate)
         context.write(wrapOutboundOut(.head(head)), promise: nil)
         let body = withBody ? response.body : ByteBuffer()
         context.writeAndFlush(wrapOutboundOut(.body(.byteBuffer(body)))).assumeIsolated().whenSuccess {
-            guard withBody, !self.isServerEnding, let next = response.next else { return self.complete(context) }
-            self.phase = .following
-            self.follow(next, context)
+            guard withBody, !self.isShuttingDown, let next = response.nextChunk else { return self.complete(context) }
+            self.phase = .streaming
+            self.stream(next, context)
         }
     }
 
     /// Writes the chunks of a streaming response, each after the previous write has completed.
-    private func follow(_ next: @escaping @Sendable () async -> ByteBuffer?, _ context: ChannelHandlerContext) {
+    private func stream(_ next: @escaping @Sendable () async -> ByteBuffer?, _ context: ChannelHandlerContext) {
         deadline?.cancel()
         context.eventLoop.makeFutureWithTask { await next() }.assumeIsolated().whenSuccess { bytes in
-            guard self.phase == .following else { return }
+            guard self.phase == .streaming else { return }
             guard let bytes else { return self.complete(context) }
-            self.allow(self.limits.exchange, context)
+            self.resetTimeout(self.limits.exchange, context)
             let part = self.wrapOutboundOut(.body(.byteBuffer(bytes)))
             context.writeAndFlush(part).assumeIsolated().whenSuccess {
-                if self.phase == .following { self.follow(next, context) }
+                if self.phase == .streaming { self.stream(next, context) }
             }
         }
     }
@@ -205,12 +205,12 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     /// Finishes a response, then waits for the next request or closes the connection.
     private func complete(_ context: ChannelHandlerContext) {
         // The next request may arrive while `.end` is being written.
-        let ending = ending
-        phase = ending == nil ? .reading : .over
-        taken()
-        allow(limits.idle, context)
+        let closeMode = closeMode
+        phase = closeMode == nil ? .reading : .closed
+        onResponseSent()
+        resetTimeout(limits.idle, context)
         context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
-        if let ending { end(ending, context) }
+        if let closeMode { end(closeMode, context) }
     }
 
     /// Closes the connection after its last response.
@@ -218,14 +218,14 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     /// A full close while the client is still sending would cause a reset and lose the response. With `.output`, the
     /// client gets time to read it and close.
     private func end(_ mode: CloseMode, _ context: ChannelHandlerContext) {
-        phase = .over
+        phase = .closed
         request = nil
-        allow(limits.exchange, context)
+        resetTimeout(limits.exchange, context)
         context.close(mode: mode, promise: nil)
     }
 
     /// Restarts the timer that closes the connection.
-    private func allow(_ time: TimeAmount, _ context: ChannelHandlerContext) {
+    private func resetTimeout(_ time: TimeAmount, _ context: ChannelHandlerContext) {
         deadline?.cancel()
         let channel = context.channel
         deadline = context.eventLoop.scheduleTask(in: time) { channel.close(promise: nil) }

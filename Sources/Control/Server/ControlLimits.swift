@@ -11,7 +11,7 @@ enum ControlLimits {
     /// The maximum total size of a request's headers, in bytes.
     static let headerSize = 16 * 1024
     /// The maximum number of headers in a request.
-    static let headerFields = 64
+    static let headerCount = 64
     /// The maximum request body size in bytes.
     static let bodySize = 64 * 1024
     /// The timeout for a request head and between requests.

@@ -10,9 +10,9 @@ struct ControlRequest: Sendable {
     var headers: HTTPHeaders
     var body: [UInt8] = []
     /// The reason the caller may not send commands, or nil if it may.
-    var commandsRefused: String?
+    var commandRejectionReason: String?
     /// Whether the caller may see client addresses and request paths.
-    var showsPeople = true
+    var allowsClientData = true
     /// The peer's IP address, or nil on a Unix socket.
     var peer: String?
 

@@ -9,7 +9,7 @@ struct ControlResponse: Sendable {
     /// For a streaming response, waits for the next chunk and returns nil at the end.
     ///
     /// Nil for other responses.
-    var next: (@Sendable () async -> ByteBuffer?)?
+    var nextChunk: (@Sendable () async -> ByteBuffer?)?
 
     private init(_ status: HTTPResponseStatus, type: String, body: ByteBuffer) {
         self.status = status
@@ -32,13 +32,13 @@ struct ControlResponse: Sendable {
     }
 
     /// Wraps a JSON response received from a node.
-    static func passed(_ status: HTTPResponseStatus, _ json: [UInt8]) -> ControlResponse {
+    static func forwarded(_ status: HTTPResponseStatus, _ json: [UInt8]) -> ControlResponse {
         ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: json))
     }
 
-    static func page(_ file: DashboardAsset) -> ControlResponse {
+    static func asset(_ file: DashboardAsset) -> ControlResponse {
         var response = ControlResponse(.ok, type: file.type, body: file.body)
-        response.headers.add(contentsOf: DashboardAsset.protection)
+        response.headers.add(contentsOf: DashboardAsset.securityHeaders)
         return response
     }
 
@@ -47,7 +47,7 @@ struct ControlResponse: Sendable {
     /// `next` returns each later document, or nil to end the stream.
     static func events(
         _ first: ControlResponse,
-        next: @escaping @Sendable () async -> ByteBuffer?
+        nextChunk: @escaping @Sendable () async -> ByteBuffer?
     ) -> ControlResponse {
         // Tells browsers to reconnect after one second.
         var body = ByteBuffer(string: "retry: 1000\n")
@@ -55,9 +55,9 @@ struct ControlResponse: Sendable {
         var response = ControlResponse(.ok, type: "text/event-stream", body: body)
         // A stream has no known length.
         response.headers.remove(name: "Content-Length")
-        response.next = {
+        response.nextChunk = {
             try? await Task.sleep(for: eventInterval)
-            return await next().map(event)
+            return await nextChunk().map(event)
         }
         return response
     }
@@ -82,7 +82,7 @@ struct ControlResponse: Sendable {
     }
 
     /// Creates a 422 response with the body `{"error": {"message": ..., "reasons": [...]}}`.
-    static func refusal(_ message: String, _ reasons: [String]) throws -> ControlResponse {
+    static func rejection(_ message: String, _ reasons: [String]) throws -> ControlResponse {
         try json(ErrorDocument(error: .init(message: message, reasons: reasons)), status: .unprocessableEntity)
     }
 

@@ -20,8 +20,8 @@ enum ControlRoutes {
             get("/v1/status") { try .json(await sources.status()) },
             get("/v1/members") { try .json(MembersDocument(members: await sources.members())) },
             get("/v1/pools") {
-                let faults = sources.faults()
-                return try .json(PoolsDocument(pools: await sources.pools(), faults: faults.isEmpty ? nil : faults))
+                let sourceErrors = sources.sourceErrors()
+                return try .json(PoolsDocument(pools: await sources.pools(), sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors))
             },
             get("/v1/additions") { try .json(BackendListOverridesDocument(additions: await sources.additions())) },
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },
@@ -53,14 +53,14 @@ enum ControlRoutes {
             let live = sources.live()
             return try .json(LivenessReport(live: live), status: live ? .ok : .serviceUnavailable)
         }
-        return [live, get("/readyz", .probe, answer: ready), get("/health", .probe, answer: ready)]
+        return [live, get("/readyz", .probe, handler: ready), get("/health", .probe, handler: ready)]
     }
 
     private static func get(
         _ path: String,
         _ use: RouteTable.AccessLevel = .report,
-        answer: @escaping @Sendable () async throws -> ControlResponse
+        handler: @escaping @Sendable () async throws -> ControlResponse
     ) -> RouteTable.Entry {
-        .init(method: .GET, path: .exactly(path), use: use) { _ in try await answer() }
+        .init(method: .GET, path: .exactly(path), use: use) { _ in try await handler() }
     }
 }

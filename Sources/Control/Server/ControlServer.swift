@@ -16,7 +16,7 @@ final class ControlServer: Sendable {
         /// Returns when this node may start accepting.
         ///
         /// Until then, the host's other instances accept.
-        var mayServe: @Sendable () async throws -> Void = {}
+        var waitUntilReady: @Sendable () async throws -> Void = {}
     }
 
     private struct State {
@@ -31,7 +31,7 @@ final class ControlServer: Sendable {
     private let connections: OpenConnections
     private let logger: Logger
     /// A logger with the unmodified level, for warnings aimed at operators.
-    private let operators: Logger
+    private let operatorLogger: Logger
     private let bound = FutureValue<Endpoint>()
     private let state = Mutex(State())
 
@@ -40,13 +40,13 @@ final class ControlServer: Sendable {
         endpoint: Endpoint,
         inherited: Inherited = Inherited(),
         routes: [RouteTable.Entry],
-        admission: AdminAccessPolicy? = nil,
+        accessPolicy: AdminAccessPolicy? = nil,
         connectionsMax: Int = ControlLimits.connections,
         idle: TimeAmount = ControlLimits.idle,
         group: any EventLoopGroup,
         logger: Logger
     ) {
-        let table = RouteTable(routes: routes, admission: admission, logger: logger)
+        let table = RouteTable(routes: routes, accessPolicy: accessPolicy, logger: logger)
         self.init(
             name: name,
             endpoint: endpoint,
@@ -72,7 +72,7 @@ final class ControlServer: Sendable {
         self.name = name
         self.endpoint = endpoint
         self.inherited = inherited
-        operators = logger
+        operatorLogger = logger
         // The service group's own messages are for developers, so only its errors are logged.
         var logger = logger
         logger.logLevel = max(logger.logLevel, .error)
@@ -142,25 +142,25 @@ final class ControlServer: Sendable {
             do {
                 try await server.accept()
             } catch {
-                await server.connections.end()
+                await server.connections.shutDown()
                 throw error
             }
-            await server.connections.end()
+            await server.connections.shutDown()
         }
     }
 
     /// Accepts connections until the task's graceful shutdown.
     private func accept() async throws {
-        let own = inherited.descriptors.isEmpty ? try ControlListeningSocket(endpoint) : nil
-        defer { own?.close() }
-        if own?.isAhead == true {
+        let listener = inherited.descriptors.isEmpty ? try ControlListeningSocket(endpoint) : nil
+        defer { listener?.close() }
+        if listener?.usesFreeBind == true {
             let metadata: Logger.Metadata = ["endpoint": "\(name)", "address": "\(endpoint.text)"]
-            operators.warning("the host does not have this address yet; listening anyway", metadata: metadata)
+            operatorLogger.warning("the host does not have this address yet; listening anyway", metadata: metadata)
         }
-        let sockets = own.map { [$0.descriptor] } ?? inherited.descriptors
+        let sockets = listener.map { [$0.descriptor] } ?? inherited.descriptors
         let address = sockets.first.flatMap { SocketAddressBytes(boundTo: $0) }
         bound.resolve(.success(address?.numericHost.map { .ip($0.host, port: $0.port) } ?? endpoint))
-        try? await cancelWhenGracefulShutdown { [inherited] in try await inherited.mayServe() }
+        try? await cancelWhenGracefulShutdown { [inherited] in try await inherited.waitUntilReady() }
         guard !Task.isShuttingDownGracefully, !Task.isCancelled else { return }
         var acceptors: [SharedAcceptor] = []
         defer {
@@ -175,7 +175,7 @@ final class ControlServer: Sendable {
         let duplicate = fcntl(socket, F_DUPFD_CLOEXEC, 0)
         guard duplicate >= 0 else { throw IOError(errnoCode: errno, reason: "fcntl") }
         var hooks = SharedAcceptor.Hooks { [connections] in connections.add($0) }
-        hooks.hasRoom = { [connections] in connections.hasRoom }
+        hooks.hasCapacity = { [connections] in connections.hasRoom }
         hooks.broken = { [logger] code in logger.error("listening socket failed", metadata: ["errno": "\(code)"]) }
         do {
             return try SharedAcceptor.start(duplicate, isShared: !inherited.descriptors.isEmpty, hooks: hooks)

@@ -9,19 +9,19 @@ enum OverrideRoutes {
         let path = RouteTable.Path.exactly("/v1/decisions")
         return [
             .init(method: .GET, path: path, use: .report) { _ in
-                try .json(OverridesDocument(decisions: await sources.decisions()))
+                try .json(OverridesDocument(overrides: await sources.overrides()))
             },
             CommandRoutes.command(.DELETE, path) { request in
                 let (pool, backend) = try target(request.body)
-                try CommandRoutes.check(await sources.takeBack(pool, backend))
-                return try .json(OverridesDocument(decisions: await sources.decisions()))
+                try CommandRoutes.check(await sources.removeOverrides(pool, backend))
+                return try .json(OverridesDocument(overrides: await sources.overrides()))
             },
         ]
     }
 
     private static func target(_ bytes: [UInt8]) throws(CommandBody.ParseError) -> (pool: String, backend: String) {
         let object = try CommandBody.read(bytes, keys: ["pool", "backend"], sample: sample)
-        guard case .text(let pool)? = object["pool"], case .text(let backend)? = object["backend"] else {
+        guard case .string(let pool)? = object["pool"], case .string(let backend)? = object["backend"] else {
             throw CommandBody.ParseError(message: "pool and backend are required, as in \(sample)")
         }
         return (pool, backend)

@@ -23,7 +23,7 @@ package final class HealthServer: Service {
     package init(
         endpoint: Endpoint,
         inherited: [CInt] = [],
-        isInformed: @escaping @Sendable () async throws -> Void = {},
+        waitForSiblings: @escaping @Sendable () async throws -> Void = {},
         sources: AdminHandlers,
         group: any EventLoopGroup,
         logger: Logger
@@ -31,7 +31,7 @@ package final class HealthServer: Service {
         server = ControlServer(
             name: "health",
             endpoint: endpoint,
-            inherited: .init(descriptors: inherited, mayServe: isInformed),
+            inherited: .init(descriptors: inherited, waitUntilReady: waitForSiblings),
             routes: ControlRoutes.health(sources, isShared: !inherited.isEmpty),
             connectionsMax: ControlLimits.healthConnections,
             idle: ControlLimits.healthIdle,

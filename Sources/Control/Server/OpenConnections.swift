@@ -9,11 +9,11 @@ final class OpenConnections: Sendable {
         var count = 0
         /// The connections whose channel is initialized.
         var channels: [ObjectIdentifier: any Channel] = [:]
-        var silent = IdleEvictionQueue<ObjectIdentifier>()
+        var idle = IdleEvictionQueue<ObjectIdentifier>()
         /// Evicted connections that have not closed yet.
-        var leaving: Set<ObjectIdentifier> = []
+        var evicting: Set<ObjectIdentifier> = []
         /// The number of responses being produced, which may outlive their connections.
-        var answers = 0
+        var pendingResponses = 0
         /// Set at shutdown, and fulfilled when no connection or pending response remains.
         var end: EventLoopPromise<Void>?
     }
@@ -37,27 +37,27 @@ final class OpenConnections: Sendable {
     }
 
     /// Whether another connection can be accepted, if necessary by evicting an idle one.
-    var hasRoom: Bool { state.withLock { $0.count - $0.leaving.count < max || !$0.silent.isEmpty } }
+    var hasRoom: Bool { state.withLock { $0.count - $0.evicting.count < max || !$0.idle.isEmpty } }
 
     /// Serves a connection; its descriptor belongs to the event loop from then on.
     func add(_ descriptor: CInt) {
-        let leaver = state.withLock { state -> (any Channel)? in
+        let evicted = state.withLock { state -> (any Channel)? in
             state.count += 1
-            guard state.count - state.leaving.count > max, let id = state.silent.removeFirst() else { return nil }
-            state.leaving.insert(id)
+            guard state.count - state.evicting.count > max, let id = state.idle.removeFirst() else { return nil }
+            state.evicting.insert(id)
             return state.channels[id]
         }
-        leaver?.pipeline.fireUserInboundEventTriggered(ControlConnectionHandler.EvictionEvent())
+        evicted?.pipeline.fireUserInboundEventTriggered(ControlConnectionHandler.EvictionEvent())
         ClientBootstrap(group: group)
             .channelOption(.allowRemoteHalfClosure, value: true)
             .channelInitializer { channel in
                 let id = ObjectIdentifier(channel)
                 return channel.eventLoop.makeCompletedFuture {
                     let handler = ControlConnectionHandler(limits: self.limits) { request, eventLoop in
-                        self.state.withLock { $0.silent.remove(id) }
-                        return self.answer(request, on: eventLoop)
-                    } taken: {
-                        self.fellSilent(id)
+                        self.state.withLock { $0.idle.remove(id) }
+                        return self.makeResponse(request, on: eventLoop)
+                    } onResponseSent: {
+                        self.markIdle(id)
                     }
                     try handler.serve(channel)
                 }
@@ -74,7 +74,7 @@ final class OpenConnections: Sendable {
     /// Closes each connection after its in-flight response, and waits for all to close.
     ///
     /// Call this once, after accepting has stopped. Cancelling the task closes the connections immediately.
-    func end() async {
+    func shutDown() async {
         let end = group.next().makePromise(of: Void.self)
         let channels = state.withLock { state in
             state.end = end
@@ -90,35 +90,35 @@ final class OpenConnections: Sendable {
         }
     }
 
-    private func answer(_ request: ControlRequest, on eventLoop: any EventLoop) -> EventLoopFuture<ControlResponse> {
-        update { $0.answers += 1 }
-        let answer = eventLoop.makeFutureWithTask { await self.respond(request) }
-        answer.whenComplete { _ in self.update { $0.answers -= 1 } }
-        return answer
+    private func makeResponse(_ request: ControlRequest, on eventLoop: any EventLoop) -> EventLoopFuture<ControlResponse> {
+        update { $0.pendingResponses += 1 }
+        let response = eventLoop.makeFutureWithTask { await self.respond(request) }
+        response.whenComplete { _ in self.update { $0.pendingResponses -= 1 } }
+        return response
     }
 
     private func opened(_ channel: any Channel) {
-        let isEnding = state.withLock { state in
+        let isShuttingDown = state.withLock { state in
             state.channels[ObjectIdentifier(channel)] = channel
-            state.silent.insert(ObjectIdentifier(channel), hasAsked: false)
+            state.idle.insert(ObjectIdentifier(channel), hasSentRequest: false)
             return state.end != nil
         }
-        if isEnding { quiesce(channel) }
+        if isShuttingDown { quiesce(channel) }
         channel.closeFuture.whenComplete { _ in
             self.update { state in
                 state.channels[ObjectIdentifier(channel)] = nil
-                state.silent.remove(ObjectIdentifier(channel))
-                state.leaving.remove(ObjectIdentifier(channel))
+                state.idle.remove(ObjectIdentifier(channel))
+                state.evicting.remove(ObjectIdentifier(channel))
                 state.count -= 1
             }
         }
     }
 
     /// Makes a connection evictable after a response, until its next request.
-    private func fellSilent(_ id: ObjectIdentifier) {
+    private func markIdle(_ id: ObjectIdentifier) {
         state.withLock { state in
-            guard state.channels[id] != nil, !state.leaving.contains(id) else { return }
-            state.silent.insert(id, hasAsked: true)
+            guard state.channels[id] != nil, !state.evicting.contains(id) else { return }
+            state.idle.insert(id, hasSentRequest: true)
         }
     }
 
@@ -131,7 +131,7 @@ final class OpenConnections: Sendable {
     private func update(_ change: (inout State) -> Void) {
         let end = state.withLock { state in
             change(&state)
-            return state.count == 0 && state.answers == 0 ? state.end : nil
+            return state.count == 0 && state.pendingResponses == 0 ? state.end : nil
         }
         end?.succeed()
     }

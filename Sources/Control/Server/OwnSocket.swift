@@ -6,7 +6,7 @@ import NIOCore
 struct ControlListeningSocket {
     let descriptor: CInt
     /// Whether the address is not yet assigned to the host, as with a keepalived floating IP.
-    private(set) var isAhead = false
+    private(set) var usesFreeBind = false
     /// The file of a Unix socket.
     private let path: String?
 
@@ -31,7 +31,7 @@ struct ControlListeningSocket {
         if !isBound, errno == EADDRNOTAVAIL {
             setOption(CInt(IPPROTO_IP), IP_FREEBIND, 1)
             isBound = bind(to: address)
-            isAhead = isBound
+            usesFreeBind = isBound
         }
         guard isBound, listen(descriptor, SOMAXCONN) == 0 else {
             let code = errno

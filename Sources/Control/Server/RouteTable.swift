@@ -11,12 +11,12 @@ struct RouteTable: Sendable {
         /// Handles a request.
         ///
         /// Throws ``Rejection`` for expected errors, and any other error results in a 500.
-        var answer: @Sendable (ControlRequest) async throws -> ControlResponse
+        var handler: @Sendable (ControlRequest) async throws -> ControlResponse
 
         /// Whether the route accepts a method, with HEAD passed as GET.
         ///
         /// Probes also accept `OPTIONS`, HAProxy's default.
-        func answers(_ method: HTTPMethod) -> Bool { self.method == method || use == .probe && method == .OPTIONS }
+        func accepts(_ method: HTTPMethod) -> Bool { self.method == method || use == .probe && method == .OPTIONS }
 
         var methodNames: [String] {
             method == .GET ? ["GET", "HEAD"] + (use == .probe ? ["OPTIONS"] : []) : [method.rawValue]
@@ -26,13 +26,13 @@ struct RouteTable: Sendable {
     /// The category by which ``AdminAdmission`` authorizes a route.
     enum AccessLevel: Sendable {
         /// A static dashboard file, which reveals nothing about the node.
-        case page
+        case dashboardAsset
         /// A liveness or readiness probe.
         case probe
         /// A read-only report on the node or the cluster.
         case report
         /// Exposes client addresses and request paths, so it requires a Unix socket or a token.
-        case personal
+        case clientData
         /// Changes state or causes work on other members.
         case command
         /// Reads or changes the shared configuration.
@@ -42,7 +42,7 @@ struct RouteTable: Sendable {
         /// A command that predates tokens, and so is allowed over TCP if no token is configured.
         ///
         /// Do not use this for new commands.
-        case openCommand
+        case legacyCommand
     }
 
     enum Path: Sendable, Equatable {
@@ -54,15 +54,15 @@ struct RouteTable: Sendable {
         /// Any ``RenewalPath``.
         case renewal
         /// Any ``ListPath``.
-        case list
+        case backendList
 
         func matches(_ path: String) -> Bool {
             switch self {
-            case .exactly(let own): own == path
+            case .exactly(let expected): expected == path
             case .backend: BackendPath.matches(path)
             case .member: MemberPath.matches(path)
             case .renewal: RenewalPath.matches(path)
-            case .list: BackendListPath.matches(path)
+            case .backendList: BackendListPath.matches(path)
             }
         }
     }
@@ -85,21 +85,21 @@ struct RouteTable: Sendable {
 
     let routes: [Entry]
     /// The access policy, or nil to allow everyone.
-    var admission: AdminAccessPolicy?
+    var accessPolicy: AdminAccessPolicy?
     let logger: Logger
 
     /// Routes a request, and converts errors to JSON error responses.
     func respond(to request: ControlRequest) async -> ControlResponse {
         do {
             let route = try route(for: request)
-            try admission?.check(request, route.use)
+            try accessPolicy?.check(request, route.use)
             var request = request
-            request.commandsRefused = admission?.commandsRefused
-            request.showsPeople = admission?.showsPeople ?? true
-            return try await route.answer(request)
-        } catch let refusal as Rejection {
-            var response = ControlResponse.error(refusal.status, refusal.message)
-            response.headers.add(contentsOf: refusal.headers)
+            request.commandRejectionReason = accessPolicy?.commandRejectionReason
+            request.allowsClientData = accessPolicy?.allowsClientData ?? true
+            return try await route.handler(request)
+        } catch let rejection as Rejection {
+            var response = ControlResponse.error(rejection.status, rejection.message)
+            response.headers.add(contentsOf: rejection.headers)
             return response
         } catch {
             logger.error("admin request handler failed", metadata: ["path": "\(request.path)", "error": "\(error)"])
@@ -112,7 +112,7 @@ struct RouteTable: Sendable {
         let method = request.method == .HEAD ? .GET : request.method
         // GET also finds paths with superfluous slashes, such as `/livez/`.
         let path = method == .GET ? "/" + request.path.split(separator: "/").joined(separator: "/") : request.path
-        if let route = routes.first(where: { $0.answers(method) && $0.path.matches(path) }) { return route }
+        if let route = routes.first(where: { $0.accepts(method) && $0.path.matches(path) }) { return route }
         let methods = routes.filter { $0.path.matches(request.path) }.map(\.methodNames)
         guard !methods.isEmpty else { throw .noSuchPath(request.path) }
         let allow = methods.flatMap { $0 }.joined(separator: ", ")

@@ -8,51 +8,51 @@ struct IdleEvictionQueue<ID: Hashable> {
     /// A queue entry, which is stale once its connection has a different generation or none.
     private struct IdlePeriod {
         var id: ID
-        var number: Int
+        var generation: Int
     }
 
-    private var numbers: [ID: Int] = [:]
-    private var newcomers = CircularBuffer<IdlePeriod>()
-    private var others = CircularBuffer<IdlePeriod>()
-    private var last = 0
+    private var generations: [ID: Int] = [:]
+    private var neverUsed = CircularBuffer<IdlePeriod>()
+    private var used = CircularBuffer<IdlePeriod>()
+    private var lastGeneration = 0
 
-    var isEmpty: Bool { numbers.isEmpty }
+    var isEmpty: Bool { generations.isEmpty }
 
     /// Marks a connection as idle.
-    mutating func insert(_ id: ID, hasAsked: Bool) {
-        last += 1
-        numbers[id] = last
-        let silence = IdlePeriod(id: id, number: last)
-        if hasAsked {
-            Self.append(silence, to: &others, numbers)
+    mutating func insert(_ id: ID, hasSentRequest: Bool) {
+        lastGeneration += 1
+        generations[id] = lastGeneration
+        let period = IdlePeriod(id: id, generation: lastGeneration)
+        if hasSentRequest {
+            Self.append(period, to: &used, generations)
         } else {
-            Self.append(silence, to: &newcomers, numbers)
+            Self.append(period, to: &neverUsed, generations)
         }
     }
 
     /// Removes a connection that has sent a request or closed.
-    mutating func remove(_ id: ID) { numbers[id] = nil }
+    mutating func remove(_ id: ID) { generations[id] = nil }
 
     /// Removes and returns the next connection to evict.
     mutating func removeFirst() -> ID? {
-        guard let id = Self.removeFirst(of: &newcomers, numbers) ?? Self.removeFirst(of: &others, numbers) else {
+        guard let id = Self.removeFirst(of: &neverUsed, generations) ?? Self.removeFirst(of: &used, generations) else {
             return nil
         }
-        numbers[id] = nil
+        generations[id] = nil
         return id
     }
 
-    private static func removeFirst(of line: inout CircularBuffer<IdlePeriod>, _ numbers: [ID: Int]) -> ID? {
-        while let silence = line.popFirst() {
-            if numbers[silence.id] == silence.number { return silence.id }
+    private static func removeFirst(of queue: inout CircularBuffer<IdlePeriod>, _ generations: [ID: Int]) -> ID? {
+        while let period = queue.popFirst() {
+            if generations[period.id] == period.generation { return period.id }
         }
         return nil
     }
 
     /// Appends an entry, and purges stale entries once they make up more than half of the queue.
-    private static func append(_ silence: IdlePeriod, to line: inout CircularBuffer<IdlePeriod>, _ numbers: [ID: Int]) {
-        line.append(silence)
-        guard line.count > 2 * numbers.count + 64 else { return }
-        line.removeAll { numbers[$0.id] != $0.number }
+    private static func append(_ period: IdlePeriod, to queue: inout CircularBuffer<IdlePeriod>, _ generations: [ID: Int]) {
+        queue.append(period)
+        guard queue.count > 2 * generations.count + 64 else { return }
+        queue.removeAll { generations[$0.id] != $0.generation }
     }
 }

@@ -2,31 +2,31 @@
 struct ConnectivityDiagnosis {
     private let members: [String: ConnectivityReport.Member]
     /// The members that reported their connectivity.
-    private let tellers: [String]
-    private let faults: [ConnectivityReport.FailedPath]
+    private let respondents: [String]
+    private let failedPaths: [ConnectivityReport.FailedPath]
 
     init(_ report: ConnectivityReport) {
         members = Dictionary(report.members.map { ($0.name, $0) }) { first, _ in first }
-        tellers = report.members.filter { $0.answer == .told }.map(\.name)
-        faults = report.faults
+        respondents = report.members.filter { $0.response == .responded }.map(\.name)
+        failedPaths = report.failedPaths
     }
 
     var lines: [String] {
-        let lost = members.values.filter { !$0.living && isUnreached($0.name, \.udp) && isUnreached($0.name, \.tcp) }
+        let lost = members.values.filter { !$0.isAlive && isUnreachable($0.name, \.udp) && isUnreachable($0.name, \.tcp) }
             .map(\.name).sorted()
         let known = Set(lost)
-        return lost.map(textOfLost) + lines("UDP", \.udp, without: known) + lines("TCP", \.tcp, without: known)
-            + linesOfUnknown(without: known)
+        return lost.map(deadMemberHint) + lines("UDP", \.udp, without: known) + lines("TCP", \.tcp, without: known)
+            + unknownPathHints(without: known)
     }
 
     private func lines(_ transport: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>, without lost: Set<String>)
         -> [String]
     {
-        var rest = faults.filter { $0[keyPath: passes] == false && !lost.contains($0.to) }
+        var rest = failedPaths.filter { $0[keyPath: passes] == false && !lost.contains($0.to) }
         var lines: [String] = []
         // With only two members, either end could be at fault.
         let others = members.keys.filter { !lost.contains($0) }.sorted()
-        for name in others where tellers.count(where: { $0 != name }) > 1 && isUnreached(name, passes) {
+        for name in others where respondents.count(where: { $0 != name }) > 1 && isUnreachable(name, passes) {
             // Replies to the member's UDP packets cannot reach it either, so its outbound failures have the same cause.
             rest.removeAll { $0.to == name || $0.from == name && transport == "UDP" }
             lines.append(
@@ -34,7 +34,7 @@ struct ConnectivityDiagnosis {
                     + " its address (cluster.advertise)?"
             )
         }
-        for name in tellers {
+        for name in respondents {
             let others = rest.filter { $0.from == name }
             guard others.count > 1, others.count == members.count - 1 - lost.count else { continue }
             rest.removeAll { $0.from == name }
@@ -42,31 +42,31 @@ struct ConnectivityDiagnosis {
                 "\(name) reaches no member over \(transport): does its host's firewall block outbound traffic?"
             )
         }
-        for fault in rest.prefix(Self.waysMax) {
+        for path in rest.prefix(Self.pathsMax) {
             lines.append(
-                "\(fault.from) does not reach \(fault.to) over \(transport): does a firewall block traffic to"
-                    + " \(address(fault.to))?"
+                "\(path.from) does not reach \(path.to) over \(transport): does a firewall block traffic to"
+                    + " \(address(path.to))?"
             )
         }
         return lines
     }
 
     /// The maximum number of failed paths that are explained individually.
-    private static let waysMax = 10
+    private static let pathsMax = 10
 
     /// Whether no responding member can reach this member.
-    private func isUnreached(_ name: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>) -> Bool {
-        let from = Set(faults.filter { $0.to == name && $0[keyPath: passes] == false }.map(\.from))
-        let others = tellers.filter { $0 != name }
+    private func isUnreachable(_ name: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>) -> Bool {
+        let from = Set(failedPaths.filter { $0.to == name && $0[keyPath: passes] == false }.map(\.from))
+        let others = respondents.filter { $0 != name }
         return !others.isEmpty && others.allSatisfy(from.contains)
     }
 
-    private func linesOfUnknown(without lost: Set<String>) -> [String] {
-        let isUnknown = faults.contains { ($0.udp == nil || $0.tcp == nil) && !lost.contains($0.to) }
+    private func unknownPathHints(without lost: Set<String>) -> [String] {
+        let isUnknown = failedPaths.contains { ($0.udp == nil || $0.tcp == nil) && !lost.contains($0.to) }
         return isUnknown ? ["paths marked unknown timed out: check again after fixing the others"] : []
     }
 
-    private func textOfLost(_ name: String) -> String {
+    private func deadMemberHint(_ name: String) -> String {
         "no member reaches \(name), which is dead: is it running at \(address(name))? To remove it permanently:"
             + " apus members forget \(name)"
     }

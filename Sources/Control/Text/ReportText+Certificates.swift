@@ -7,8 +7,8 @@ extension ReportFormatter {
         ])
         for certificate in certificates {
             table.add([
-                certificate.name, certificate.expiresSeconds.map(time) ?? "-", certificate.nextSeconds.map(time) ?? "-",
-                certificate.issuer ?? "-", certificate.proof ?? "-", state(of: certificate),
+                certificate.name, certificate.expiresSeconds.map(time) ?? "-", certificate.renewalSeconds.map(time) ?? "-",
+                certificate.issuer ?? "-", certificate.challengeType ?? "-", state(of: certificate),
             ])
         }
         return table.lines

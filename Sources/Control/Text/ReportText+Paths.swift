@@ -5,9 +5,9 @@ extension ReportFormatter {
     private static let pathsMax = 40
 
     /// The lines of `apus members --check`: a table of failed paths, followed by likely causes.
-    package static func paths(_ report: ConnectivityReport) -> [String] {
+    package static func connectivity(_ report: ConnectivityReport) -> [String] {
         let others = report.members.compactMap(explanation)
-        guard !report.faults.isEmpty else {
+        guard !report.failedPaths.isEmpty else {
             if report.members.count < 2 { return ["no other member is known: there is nothing to check"] }
             return [
                 others.isEmpty
@@ -16,10 +16,10 @@ extension ReportFormatter {
             ] + others
         }
         var table = TextTable([("FROM", .left), ("TO", .left), ("UDP", .left), ("TCP", .left)])
-        for fault in report.faults.prefix(pathsMax) {
-            table.add([fault.from, fault.to, word(fault.udp), word(fault.tcp)])
+        for path in report.failedPaths.prefix(pathsMax) {
+            table.add([path.from, path.to, word(path.udp), word(path.tcp)])
         }
-        let left = report.faults.count - pathsMax
+        let left = report.failedPaths.count - pathsMax
         let more = left > 0 ? ["... and \(left) more"] : []
         return table.lines + more + [""] + ConnectivityDiagnosis(report).lines + others
     }
@@ -30,11 +30,11 @@ extension ReportFormatter {
     ///
     /// Returns nil if it did, or if it is dead.
     private static func explanation(of member: ConnectivityReport.Member) -> String? {
-        switch member.answer {
-        case .older: "\(member.name) runs an earlier release, which does not support this check"
-        case .silent where member.living:
+        switch member.response {
+        case .outdated: "\(member.name) runs an earlier release, which does not support this check"
+        case .unresponsive where member.isAlive:
             "\(member.name) did not respond: run apus members --check on that node"
-        case .silent, .told: nil
+        case .unresponsive, .responded: nil
         }
     }
 }

@@ -29,10 +29,10 @@ extension ReportFormatter {
     /// The `apus pools` table of errors in dynamic sources such as containers.
     ///
     /// Empty if there are none.
-    static func faults(_ faults: [OriginDiagnostic]) -> [String] {
-        guard !faults.isEmpty else { return [] }
+    static func sourceErrors(_ sourceErrors: [OriginDiagnostic]) -> [String] {
+        guard !sourceErrors.isEmpty else { return [] }
         var table = TextTable([("FROM", .left), ("", .left), ("PROBLEM", .left)])
-        for fault in faults { table.add([fault.origin, fault.level, fault.text]) }
+        for failure in sourceErrors { table.add([failure.origin, failure.level, failure.text]) }
         return [""] + table.lines
     }
 }

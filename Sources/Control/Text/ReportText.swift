@@ -4,29 +4,29 @@ package import Statistics
 package enum ReportFormatter {
     /// The lines of `apus status`.
     package static func status(_ report: StatusReport) -> [String] {
-        var facts = TextTable([("Node", .left), (report.name, .left)])
-        if let instance = report.instance { facts.add(["Instance", "\(instance)"]) }
-        facts.add(["Version", report.version])
-        facts.add(["Ready", report.ready ? "yes" : "no"])
-        facts.add(["Draining", report.draining ? "yes" : "no"])
-        facts.add(["Uptime", uptime(seconds: report.uptimeSeconds)])
-        facts.add(["In flight", "\(report.inFlight)"])
-        facts.add(["Members", "\(report.members)"])
-        if let cluster = report.cluster { facts.add(["Cluster", text(cluster)]) }
-        for seed in report.cluster?.missingSeeds ?? [] { facts.add(["Missing", "\(seed.name) \(seed.text)"]) }
-        for member in report.cluster?.blockedMembers ?? [] { facts.add(["Blocked", "\(member.name) \(member.text)"]) }
+        var summary = TextTable([("Node", .left), (report.name, .left)])
+        if let instance = report.instance { summary.add(["Instance", "\(instance)"]) }
+        summary.add(["Version", report.version])
+        summary.add(["Ready", report.ready ? "yes" : "no"])
+        summary.add(["Draining", report.draining ? "yes" : "no"])
+        summary.add(["Uptime", uptime(seconds: report.uptimeSeconds)])
+        summary.add(["In flight", "\(report.inFlight)"])
+        summary.add(["Members", "\(report.members)"])
+        if let cluster = report.cluster { summary.add(["Cluster", text(cluster)]) }
+        for seed in report.cluster?.missingSeeds ?? [] { summary.add(["Missing", "\(seed.name) \(seed.message)"]) }
+        for member in report.cluster?.blockedMembers ?? [] { summary.add(["Blocked", "\(member.name) \(member.message)"]) }
         for listener in report.listeners {
-            facts.add(["Listener", "\(listener.name) on \(listener.address)"])
+            summary.add(["Listener", "\(listener.name) on \(listener.address)"])
         }
         var checks = TextTable([("CHECK", .left), ("OK", .left), ("DETAIL", .left)])
         for (name, check) in report.checks.sorted(by: { $0.key < $1.key }) {
             checks.add([name, check.ok ? "yes" : "no", check.detail])
         }
-        return facts.lines + [""] + checks.lines
+        return summary.lines + [""] + checks.lines
     }
 
     /// The lines of `apus pools`, followed by the errors of configuration sources other than the main file.
-    package static func pools(_ pools: [PoolReport], faults found: [OriginDiagnostic] = []) -> [String] {
+    package static func pools(_ pools: [PoolReport], sourceErrors found: [OriginDiagnostic] = []) -> [String] {
         let isAnyDown = pools.contains { $0.backends.contains { $0.down != nil } }
         var table = TextTable(
             [
@@ -39,15 +39,15 @@ package enum ReportFormatter {
                 table.add([
                     pool.name, backend.name, address(of: backend, pool), backend.state.rawValue, weight(of: backend),
                     "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
-                    "\(backend.counts.failures)", cause(of: backend) ?? "",
+                    "\(backend.counts.failures)", downReason(of: backend) ?? "",
                 ])
             }
         }
-        return table.lines + sources(pools) + faults(found)
+        return table.lines + sources(pools) + sourceErrors(found)
     }
 
     /// Why a backend is down, and for how long; nil when it is not.
-    package static func cause(of backend: BackendReport) -> String? {
+    package static func downReason(of backend: BackendReport) -> String? {
         backend.down.map { "\($0.reason), for \(uptime(seconds: $0.seconds))" }
     }
 
@@ -77,7 +77,7 @@ package enum ReportFormatter {
     }
 
     /// A member's name, with an asterisk for the queried node.
-    package static func name(of member: MemberReport) -> String { member.isOwn ? "\(member.name) *" : member.name }
+    package static func name(of member: MemberReport) -> String { member.isLocal ? "\(member.name) *" : member.name }
 
     /// A member's state, with a note if it is reachable only over TCP.
     package static func state(of member: MemberReport) -> String {

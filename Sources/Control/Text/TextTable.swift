@@ -17,7 +17,7 @@ package struct TextTable: Sendable {
 
     /// Adds a row; missing cells are empty, surplus ones are left out.
     package mutating func add(_ cells: [String]) {
-        rows.append(columns.indices.map { $0 < cells.count ? TextSanitizer.of(cells[$0]) : "" })
+        rows.append(columns.indices.map { $0 < cells.count ? TextSanitizer.sanitize(cells[$0]) : "" })
     }
 
     /// The lines, two spaces between columns, without trailing spaces.

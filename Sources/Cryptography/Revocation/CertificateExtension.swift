@@ -2,16 +2,16 @@
 struct CertificateExtension {
     /// Known extensions, by the last arc of their OID under 2.5.29.
     enum Kind: UInt8 {
-        case issuerName = 18
-        case listNumber = 20
-        case reason = 21
-        case hold = 23
-        case invalidity = 24
-        case base = 27
-        case scope = 28
-        case otherIssuer = 29
-        case authorityKey = 35
-        case newestChanges = 46
+        case issuerAltName = 18
+        case crlNumber = 20
+        case reasonCode = 21
+        case holdInstruction = 23
+        case invalidityDate = 24
+        case deltaCRLIndicator = 27
+        case issuingDistributionPoint = 28
+        case certificateIssuer = 29
+        case authorityKeyID = 35
+        case freshestCRL = 46
     }
 
     private let identifier: ArraySlice<UInt8>

@@ -6,8 +6,8 @@ struct CRL {
     let issuer: [UInt8]
     let issuerName: String
     /// This and `nextUpdate` are in Unix seconds.
-    let begin: Int
-    let end: Int
+    let thisUpdate: Int
+    let nextUpdate: Int
     let entries: CRLEntries
     /// The entries in DER.
     let bytes: ArraySlice<UInt8>
@@ -15,24 +15,24 @@ struct CRL {
     private let algorithm: CInt
     private let number: Number?
     /// The base CRL's number if this is a delta CRL.
-    private let base: Number?
+    private let baseNumber: Number?
     private let scope: CRLScope
     /// The issuing distribution point in DER, which identifies CRLs with the same scope.
     let scopeBytes: ArraySlice<UInt8>
     /// Why the CRL is incomplete; nil for a full CRL.
-    let limit: CRLStore.Limitation?
+    let limitation: CRLStore.Limitation?
 
     init(_ list: ArraySlice<UInt8>) throws(CRLStore.LoadError) {
         guard let signed = SignedContent(list),
-            var fields = DERReader(signed.content).next(tag: 0x30).map({ DERReader($0) })
-        else { throw .noList }
+            var fields = DERReader(signed.content).peek(tag: 0x30).map({ DERReader($0) })
+        else { throw .invalidCRL }
         var (head, entries, extensions): ([UInt8], ArraySlice<UInt8>, ArraySlice<UInt8>) = ([], [], [])
-        var isBehindTimes = false
+        var isAfterTimes = false
         while let field = fields.takeAny() {
             switch field.whole.first {
-            case 0x17, 0x18: isBehindTimes = true
+            case 0x17, 0x18: isAfterTimes = true
             case 0xA0: extensions = field.content
-            case 0x30 where isBehindTimes:
+            case 0x30 where isAfterTimes:
                 entries = field.content
                 continue
             default: break
@@ -40,56 +40,56 @@ struct CRL {
             head += field.whole
         }
         // GnuTLS takes a minute for 40,000 entries, so it gets the CRL without them.
-        guard fields.rest.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else { throw .noList }
+        guard fields.rest.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else { throw .invalidCRL }
         self.issuer = library.issuer
         self.issuerName = library.issuerName
-        self.begin = library.begin
-        self.end = library.end
+        self.thisUpdate = library.thisUpdate
+        self.nextUpdate = library.nextUpdate
         self.algorithm = library.algorithm
         self.signed = signed
         self.bytes = entries
         self.entries = try CRLEntries(entries, issuer: library.issuer)
 
-        var (number, base, unknown): (Number?, Number?, String?) = (nil, nil, self.entries.unknown)
+        var (number, baseNumber, unknown): (Number?, Number?, String?) = (nil, nil, self.entries.unknownCriticalExtension)
         var (scope, scopeBytes): (CRLScope, ArraySlice<UInt8>) = (CRLScope(), [])
-        var reader = DERReader(DERReader(extensions).next(tag: 0x30) ?? [])
+        var reader = DERReader(DERReader(extensions).peek(tag: 0x30) ?? [])
         while let one = CertificateExtension(&reader) {
             switch one.kind {
-            case .listNumber: number = Number(one.value)
-            case .base:
-                base = Number(one.value)
-                if base == nil { unknown = unknown ?? one.name }
-            case .scope:
+            case .crlNumber: number = Number(one.value)
+            case .deltaCRLIndicator:
+                baseNumber = Number(one.value)
+                if baseNumber == nil { unknown = unknown ?? one.name }
+            case .issuingDistributionPoint:
                 scopeBytes = one.value
                 if let read = CRLScope(one.value) { scope = read } else { unknown = unknown ?? one.name }
-            case .issuerName, .authorityKey, .newestChanges: break
+            case .issuerAltName, .authorityKeyID, .freshestCRL: break
             default: if one.isCritical { unknown = unknown ?? one.name }
             }
         }
-        guard reader.rest.isEmpty else { throw .noList }
-        (self.number, self.base, self.scope, self.scopeBytes) = (number, base, scope, scopeBytes)
-        self.limit = unknown.map { .unknown($0) } ?? (base == nil ? scope.limit : .changes)
+        guard reader.rest.isEmpty else { throw .invalidCRL }
+        (self.number, self.baseNumber, self.scope, self.scopeBytes) = (number, baseNumber, scope, scopeBytes)
+        self.limitation = unknown.map { .unknown($0) } ?? (baseNumber == nil ? scope.limitation : .delta)
     }
 
     /// The partitions of the CA's certificates that this CRL covers completely.
-    var parts: [CRLScope.Partition] {
-        switch self.limit {
-        case .unknown, .changes: []
-        default: self.scope.parts
+    var partitions: [CRLScope.Partition] {
+        switch self.limitation {
+        case .unknown, .delta: []
+        default: self.scope.partitions
         }
     }
 
     /// Verifies the signature; the validity period is checked on use.
-    func isSigned(by authority: GnuTLSCertificate) -> Bool {
-        authority.signsLists && authority.hasSigned(self.signed, by: self.algorithm)
+    func isSigned(by ca: GnuTLSCertificate) -> Bool {
+        ca.canSignCRLs && ca.hasSigned(self.signed, by: self.algorithm)
     }
 
     /// Whether this is a delta CRL that brings another CRL up to date (section 5.2.4).
     func updates(_ list: CRL) -> Bool {
-        guard self.limit == .changes, self.scopeBytes == list.scopeBytes,
-            let base = self.base, let number = self.number, let other = list.number
+        guard self.limitation == .delta, self.scopeBytes == list.scopeBytes,
+            let baseNumber = self.baseNumber, let number = self.number, let other = list.number
         else { return false }
-        return base <= other && other <= number
+        return baseNumber <= other && other <= number
     }
 
     /// Orders by CRL number; for equal numbers, a delta CRL comes first.
@@ -97,7 +97,7 @@ struct CRL {
         // A CRL without a number counts as the newest.
         guard let number = self.number else { return false }
         guard let other = list.number else { return true }
-        return number < other || number == other && self.base != nil && list.base == nil
+        return number < other || number == other && self.baseNumber != nil && list.baseNumber == nil
     }
 
     /// The CRL number, which increases with each CRL (section 5.2.3).
@@ -106,7 +106,7 @@ struct CRL {
 
         /// Parses a DER INTEGER.
         init?(_ value: ArraySlice<UInt8>) {
-            guard let content = DERReader(value).next(tag: 0x02) else { return nil }
+            guard let content = DERReader(value).peek(tag: 0x02) else { return nil }
             self.digits = content.drop { $0 == 0 }
         }
 
@@ -120,22 +120,22 @@ struct CRL {
 private struct GnuTLSCRL {
     let issuer: [UInt8]
     let issuerName: String
-    let begin: Int
-    let end: Int
+    let thisUpdate: Int
+    let nextUpdate: Int
     let algorithm: CInt
 
     init?(_ der: [UInt8]) {
         var made: gnutls_x509_crl_t?
         guard gnutls_x509_crl_init(&made) == GNUTLS_E_SUCCESS, let list = made else { return nil }
         defer { gnutls_x509_crl_deinit(list) }
-        guard GnuTLSBytes.lend(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) }) == GNUTLS_E_SUCCESS
+        guard GnuTLSBytes.withDatum(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) }) == GNUTLS_E_SUCCESS
         else { return nil }
-        self.issuer = GnuTLSBytes.take { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
-        let name = GnuTLSBytes.take { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
+        self.issuer = GnuTLSBytes.takeDatum { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
+        let name = GnuTLSBytes.takeDatum { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
         self.issuerName = String(decoding: name ?? [], as: UTF8.self)
-        self.begin = gnutls_x509_crl_get_this_update(list)
+        self.thisUpdate = gnutls_x509_crl_get_this_update(list)
         let time = gnutls_x509_crl_get_next_update(list)
-        self.end = time < 0 ? .max : time
+        self.nextUpdate = time < 0 ? .max : time
         self.algorithm = gnutls_x509_crl_get_signature_algorithm(list)
     }
 }

@@ -3,56 +3,56 @@ struct CRLScope {
     /// A subset of a CA's certificates.
     struct Partition: Hashable {
         /// Whether it holds CA or end-entity certificates.
-        let isOfAuthorities: Bool
+        let isForCAs: Bool
         /// The distribution point's name in DER; empty for all certificates.
         var point: [UInt8] = []
     }
 
-    private var skipsClients = false
-    private var skipsAuthorities = false
+    private var excludesEndEntities = false
+    private var excludesCAs = false
     private var points: [[UInt8]] = []
-    private(set) var limit: CRLStore.Limitation?
+    private(set) var limitation: CRLStore.Limitation?
 
     /// The scope of a CRL without an issuing distribution point.
     init() {}
 
     /// Parses the issuing distribution point extension; nil if it is malformed.
     init?(_ value: ArraySlice<UInt8>) {
-        guard var reader = DERReader(value).next(tag: 0x30).map({ DERReader($0) }) else { return nil }
+        guard var reader = DERReader(value).peek(tag: 0x30).map({ DERReader($0) }) else { return nil }
         while let field = reader.takeAny() {
             let isTrue = field.content.contains { $0 != 0 }
             switch field.whole.first {
             case 0xA0:
                 self.points = Self.names(ofPoint: field.content)
                 if self.points.isEmpty { return nil }
-            case 0x81 where isTrue: self.skipsAuthorities = true
-            case 0x82 where isTrue: self.skipsClients = true
-            case 0x83: self.limit = .reasons
-            case 0x85 where isTrue: self.limit = .attributes
+            case 0x81 where isTrue: self.excludesCAs = true
+            case 0x82 where isTrue: self.excludesEndEntities = true
+            case 0x83: self.limitation = .onlySomeReasons
+            case 0x85 where isTrue: self.limitation = .onlyAttributeCerts
             default: break
             }
         }
         guard reader.rest.isEmpty else { return nil }
-        if self.limit == nil {
-            self.limit =
-                self.skipsClients
-                ? .authorities : !self.points.isEmpty ? .points : self.skipsAuthorities ? .clients : nil
+        if self.limitation == nil {
+            self.limitation =
+                self.excludesEndEntities
+                ? .onlyCACerts : !self.points.isEmpty ? .distributionPoint : self.excludesCAs ? .clients : nil
         }
     }
 
     /// The partitions that the CRL covers completely.
-    var parts: [Partition] {
-        if self.limit == .reasons || self.limit == .attributes { return [] }
-        let kinds = (self.skipsClients ? [] : [false]) + (self.skipsAuthorities ? [] : [true])
+    var partitions: [Partition] {
+        if self.limitation == .onlySomeReasons || self.limitation == .onlyAttributeCerts { return [] }
+        let kinds = (self.excludesEndEntities ? [] : [false]) + (self.excludesCAs ? [] : [true])
         return kinds.flatMap { kind in
-            (self.points.isEmpty ? [[]] : self.points).map { Partition(isOfAuthorities: kind, point: $0) }
+            (self.points.isEmpty ? [[]] : self.points).map { Partition(isForCAs: kind, point: $0) }
         }
     }
 
     /// The names of a distribution point (section 4.2.1.13), each in DER.
     static func names(ofPoint name: ArraySlice<UInt8>) -> [[UInt8]] {
         // A name relative to the issuer is compared as a whole.
-        guard var reader = DERReader(name).next(tag: 0xA0).map({ DERReader($0) }) else {
+        guard var reader = DERReader(name).peek(tag: 0xA0).map({ DERReader($0) }) else {
             return name.isEmpty ? [] : [Array(name)]
         }
         var names: [[UInt8]] = []

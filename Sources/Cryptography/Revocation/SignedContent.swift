@@ -7,7 +7,7 @@ struct SignedContent {
     private let bits: ArraySlice<UInt8>
 
     init?(_ bytes: ArraySlice<UInt8>) {
-        guard var reader = DERReader(bytes).next(tag: 0x30).map({ DERReader($0) }), let content = reader.takeAny(),
+        guard var reader = DERReader(bytes).peek(tag: 0x30).map({ DERReader($0) }), let content = reader.takeAny(),
             let algorithm = reader.takeAny(), let bits = reader.takeAny(), bits.whole.first == 0x03
         else { return nil }
         self.content = content.whole
@@ -16,7 +16,7 @@ struct SignedContent {
     }
 
     /// The signature without the leading unused-bits byte.
-    var signature: ArraySlice<UInt8> { DERReader(self.bits).next(tag: 0x03)?.dropFirst() ?? [] }
+    var signature: ArraySlice<UInt8> { DERReader(self.bits).peek(tag: 0x03)?.dropFirst() ?? [] }
 
     /// Encodes different content with the same signature.
     func replacing(content: [UInt8]) -> [UInt8] {

@@ -11,21 +11,21 @@ extension Demo {
         let inFlight = inFlight(at: kind)
         try command(.drain(true), kind, at: drainer)
         let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
-        story.tell(
+        eventLog.log(
             "drain of \(target) requested via \(drainer.name), \(inFlight) in flight there: "
                 + DemoNumberFormat.outcome(took, "applied on all three")
         )
         let idle = try wait(atMost: .seconds(5)) { self.inFlight(at: kind) == 0 }
         if idle == nil {
-            story.tell("  it still has requests in flight")
+            eventLog.log("  it still has requests in flight")
         } else {
-            let took = DemoNumberFormat.whole(ContinuousClock.now - began)
-            story.tell("  nothing in flight there any more after \(took); none was cut off")
+            let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
+            eventLog.log("  nothing in flight there any more after \(took); none was cut off")
         }
         try hold(until: due - max(.zero, due - began) * 0.3)
         try command(.drain(false), kind, at: undrainer)
         let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
-        story.tell("  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
+        eventLog.log("  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
         try hold(until: due)
     }
 

@@ -15,20 +15,20 @@ extension Demo {
         let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
         try command(.weight(weight), kind, at: node)
         let took = try waitForAll { $0.weight == weight && $0.name == kind.rawValue }
-        story.tell(
+        eventLog.log(
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
                 + DemoNumberFormat.outcome(took, "applied on all three")
         )
         let second = requestsByNode()
         try hold(until: due - length * 0.1)
         let after = RequestSplit(from: second, to: requestsByNode())
-        story.tell(
+        eventLog.log(
             "  \(kind.rawValue) now gets \(after.text(of: kind, by: nodes.map(\.name))); "
                 + "before \(before.text(of: kind, by: nodes.map(\.name)))"
         )
         try command(.weight(nil), kind, at: node)
         let undone = try waitForAll { $0.weight == kind.weight && $0.name == kind.rawValue }
-        story.tell("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
+        eventLog.log("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
         try hold(until: due)
     }
 

@@ -24,7 +24,7 @@ package enum BackendProcess {
             .get()
         Console.print("\(channel.localAddress?.port ?? 0)")
         ParentWatch.start(
-            line: { line in loop.execute { behaviour.value.isCalm = line == "calm" } },
+            line: { line in loop.execute { behaviour.value.areFailuresDisabled = line == "calm" } },
             end: { channel.close(promise: nil) }
         )
         try await loop.submit { BackendSampler(behaviour.value, loop: loop).start() }.get()

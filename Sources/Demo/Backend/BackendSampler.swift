@@ -5,7 +5,7 @@ import Terminal
 ///
 /// Confined to its event loop.
 final class BackendSampler {
-    private static let momentsPerLine = 20
+    private static let samplesPerLine = 20
 
     private let behaviour: DemoBackendSimulator
     private let loop: any EventLoop
@@ -20,14 +20,14 @@ final class BackendSampler {
     func start() {
         let next = UInt64(DemoBackendReport.moment(at: .now()) + 1) * UInt64(DemoBackendReport.interval.nanoseconds)
         loop.assumeIsolated().scheduleTask(deadline: .uptimeNanoseconds(next)) {
-            self.look()
+            self.sample()
             self.start()
         }
     }
 
-    private func look() {
+    private func sample() {
         report.samples.append(.init(moment: DemoBackendReport.moment(at: .now()), inFlight: behaviour.inFlight))
-        guard report.samples.count >= Self.momentsPerLine else { return }
+        guard report.samples.count >= Self.samplesPerLine else { return }
         report.requests = behaviour.requests
         report.failures = behaviour.failures
         Console.print(report.line)

@@ -6,13 +6,13 @@ final class DemoBackendHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    private static let limits = HeadLimits(headerSize: 32 * 1024, headerFields: 100)
+    private static let limits = HeadLimits(headerSize: 32 * 1024, headerCount: 100)
 
     private let name: String
     private let behaviour: DemoBackendSimulator
     private let parser = HeadParser()
     private var received = ByteBuffer()
-    private var isAnswering = false
+    private var isResponding = false
 
     init(name: String, behaviour: DemoBackendSimulator) {
         self.name = name
@@ -30,7 +30,7 @@ final class DemoBackendHandler: ChannelInboundHandler {
     }
 
     private func takeRequest(_ context: ChannelHandlerContext) {
-        guard !isAnswering, received.readableBytes > 0 else { return }
+        guard !isResponding, received.readableBytes > 0 else { return }
         var isHealthCheck = false
         let outcome = received.withUnsafeReadableBytes { bytes in
             let outcome = parser.parseRequest(bytes, limits: Self.limits)
@@ -58,25 +58,25 @@ final class DemoBackendHandler: ChannelInboundHandler {
         let now = NIODeadline.now()
         let reaction =
             isHealthCheck
-            ? behaviour.healthReaction(now: now) : behaviour.begin(now: now, luck: .random(in: 0...1))
-        isAnswering = true
+            ? behaviour.healthReaction(now: now) : behaviour.begin(now: now, difficulty: .random(in: 0...1))
+        isResponding = true
         switch reaction {
         case .hangUp:
             behaviour.end()
             context.close(promise: nil)
-        case .answer(let status, let delay) where delay == .zero:
+        case .respond(let status, let delay) where delay == .zero:
             if !isHealthCheck { behaviour.end() }
-            answer(context, status: status, keepAlive: keepAlive)
-        case .answer(let status, let delay):
+            respond(context, status: status, keepAlive: keepAlive)
+        case .respond(let status, let delay):
             context.eventLoop.assumeIsolated().scheduleTask(in: delay) {
                 self.behaviour.end()
-                self.answer(context, status: status, keepAlive: keepAlive)
+                self.respond(context, status: status, keepAlive: keepAlive)
             }
         }
     }
 
-    private func answer(_ context: ChannelHandlerContext, status: Int, keepAlive: Bool) {
-        isAnswering = false
+    private func respond(_ context: ChannelHandlerContext, status: Int, keepAlive: Bool) {
+        isResponding = false
         guard context.channel.isActive else { return }
         let body = "\(name)\n"
         let reason = status == 200 ? "OK" : "Service Unavailable"

@@ -6,7 +6,7 @@ import NIOCore
 final class DemoBackendSimulator {
     /// The backend's reaction to a request.
     enum Reaction: Equatable {
-        case answer(status: Int, after: TimeAmount)
+        case respond(status: Int, after: TimeAmount)
         /// Close the connection without a response.
         case hangUp
     }
@@ -19,7 +19,7 @@ final class DemoBackendSimulator {
     /// The number of requests dropped without a response.
     private(set) var failures = 0
     /// Whether the flaky backend's simulated failures are turned off.
-    var isCalm = false
+    var areFailuresDisabled = false
 
     init(_ kind: DemoBackendKind, start: NIODeadline) {
         self.kind = kind
@@ -28,13 +28,13 @@ final class DemoBackendSimulator {
 
     /// Returns the reaction to a health check.
     func healthReaction(now: NIODeadline) -> Reaction {
-        .answer(status: isFailing(now) ? 503 : 200, after: .zero)
+        .respond(status: isFailing(now) ? 503 : 200, after: .zero)
     }
 
     /// Starts a request.
     ///
     /// `difficulty`, from 0 to 1, scales its service time.
-    func begin(now: NIODeadline, luck: Double) -> Reaction {
+    func begin(now: NIODeadline, difficulty: Double) -> Reaction {
         let others = inFlight
         inFlight += 1
         requests += 1
@@ -43,13 +43,13 @@ final class DemoBackendSimulator {
             return .hangUp
         }
         // Between 0.5 and 1.5 times the mean.
-        let factor = 0.5 + luck
+        let factor = 0.5 + difficulty
         func work(_ milliseconds: Double) -> TimeAmount { .microseconds(Int64(milliseconds * factor * 1_000)) }
         switch kind {
-        case .steady, .flaky: return .answer(status: 200, after: queue.wait(for: work(40), now: now))
-        case .slow: return .answer(status: 200, after: queue.wait(for: work(80), now: now))
+        case .steady, .flaky: return .respond(status: 200, after: queue.wait(for: work(40), now: now))
+        case .slow: return .respond(status: 200, after: queue.wait(for: work(80), now: now))
         // Quadratic: doubling the concurrency quadruples the service time.
-        case .weak: return .answer(status: 200, after: work(min(10 + 20 * Double(others * others), 2_000)))
+        case .weak: return .respond(status: 200, after: work(min(10 + 20 * Double(others * others), 2_000)))
         }
     }
 
@@ -58,7 +58,7 @@ final class DemoBackendSimulator {
     }
 
     private func isFailing(_ now: NIODeadline) -> Bool {
-        guard kind == .flaky, !isCalm else { return false }
+        guard kind == .flaky, !areFailuresDisabled else { return false }
         // Stay healthy for the first second, so the demo starts cleanly.
         return (1...2).contains((now - start).nanoseconds / 1_000_000_000 % 5)
     }

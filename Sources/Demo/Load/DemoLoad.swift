@@ -3,8 +3,8 @@ final class DemoLoadGenerator {
     let process: ChildProcess
     private(set) var report = LoadResults()
     private var reader: LineReader
-    private var answer: LoadResults?
-    private var orders = 0
+    private var response: LoadResults?
+    private var commandCount = 0
 
     init(shares: [Int], directory: String, log: String) throws {
         let arguments = shares.flatMap { ["--shares", "\($0)"] }
@@ -19,16 +19,16 @@ final class DemoLoadGenerator {
     /// Sends a command.
     ///
     /// ``takeResponse()`` returns the report that acknowledges it.
-    func give(_ order: LoadGeneratorCommand) {
-        orders += 1
-        answer = nil
-        _ = process.say(order.line)
+    func send(_ command: LoadGeneratorCommand) {
+        commandCount += 1
+        response = nil
+        _ = process.writeLine(command.line)
     }
 
     /// Returns the report that acknowledges the last command, once it has arrived.
-    func takeAnswer() -> LoadResults? {
-        defer { answer = nil }
-        return answer
+    func takeResponse() -> LoadResults? {
+        defer { response = nil }
+        return response
     }
 
     /// Reads the process's output until EOF.
@@ -38,7 +38,7 @@ final class DemoLoadGenerator {
 
     func read() {
         for report in reader.lines(timeout: 0).compactMap(LoadResults.init(line:)) {
-            if report.orders == orders, self.report.orders < orders { answer = report }
+            if report.commandCount == commandCount, self.report.commandCount < commandCount { response = report }
             self.report = report
         }
     }

@@ -7,7 +7,7 @@ final class LoadConnection: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     private static let wire = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: demo\r\nUser-Agent: apus-demo\r\n\r\n")
-    private static let limits = HeadLimits(headerSize: 32 * 1024, headerFields: 100)
+    private static let limits = HeadLimits(headerSize: 32 * 1024, headerCount: 100)
     /// The response timeout.
     private static let timeout = TimeAmount.seconds(15)
 
@@ -84,7 +84,7 @@ final class LoadConnection: ChannelInboundHandler {
             deadline?.cancel()
             self.request = nil
             idleSince = .now()
-            engine.answered(
+            engine.didReceiveResponse(
                 self,
                 status: parser.response.status,
                 began: request.began,

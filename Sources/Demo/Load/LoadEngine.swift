@@ -25,7 +25,7 @@ final class LoadEngine {
     private var nextArrival = NIODeadline.now()
     private var isTimerSet = false
     private(set) var isEnding = false
-    private(set) var wasToldToEnd = false
+    private(set) var wasStoppedByCommand = false
 
     init(shares: [Int], loop: any EventLoop) {
         self.loop = loop
@@ -38,9 +38,9 @@ final class LoadEngine {
     var isIdle: Bool { inFlight == 0 }
 
     /// Executes a command and returns the report that acknowledges it.
-    func follow(_ order: LoadGeneratorCommand) -> LoadResults {
-        targets.follow(order)
-        statistics.recordOrder()
+    func execute(_ order: LoadGeneratorCommand) -> LoadResults {
+        targets.apply(order)
+        statistics.recordCommand()
         let report = statistics.current
         switch order {
         case .rate(let rate):
@@ -48,9 +48,9 @@ final class LoadEngine {
             nextArrival = .now()
             scheduleArrival()
         case .window: statistics.beginWindow()
-        case .ports, .back: closeFormer()
+        case .ports, .restarted: closeStaleConnections()
         case .end:
-            wasToldToEnd = true
+            wasStoppedByCommand = true
             end()
         case .kill: break
         }
@@ -89,25 +89,25 @@ final class LoadEngine {
 
     private func begin(_ now: NIODeadline) {
         guard inFlight < Self.inFlightMax else {
-            statistics.recordHeldBack()
+            statistics.recordSkipped()
             return
         }
         inFlight += 1
         let time = Duration.nanoseconds(Int64(clamping: now.uptimeNanoseconds))
         let order = targets.order(now: time, using: &random)
-        offer(LoadRequest(began: now, rest: order))
+        dispatch(LoadRequest(began: now, untriedNodes: order))
     }
 
     // MARK: Connections
 
     /// Sends a request to the next node that it has not tried.
-    private func offer(_ request: LoadRequest) {
+    private func dispatch(_ request: LoadRequest) {
         var request = request
-        guard !request.rest.isEmpty else {
+        guard !request.untriedNodes.isEmpty else {
             lose(onPurpose: false)
             return
         }
-        let node = request.rest.removeFirst()
+        let node = request.untriedNodes.removeFirst()
         while let connection = idle[node].popLast() {
             if connection.isUsable(idleMax: Self.idleMax) {
                 connection.send(request)
@@ -142,15 +142,15 @@ final class LoadEngine {
     private func refused(_ request: LoadRequest, by node: Int) {
         let now = Duration.nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds))
         targets.refused(node, now: now)
-        if !request.rest.isEmpty { statistics.recordMoved() }
-        offer(request)
+        if !request.untriedNodes.isEmpty { statistics.recordFailover() }
+        dispatch(request)
     }
 
     /// Records a response, and pools the connection if `keepAlive` is true.
-    func answered(_ connection: LoadConnection, status: Int, began: NIODeadline, keepAlive: Bool) {
+    func didReceiveResponse(_ connection: LoadConnection, status: Int, began: NIODeadline, keepAlive: Bool) {
         inFlight -= 1
         let latency = Duration.nanoseconds((NIODeadline.now() - began).nanoseconds)
-        statistics.recordAnswer(status: status, node: connection.node, latency: latency)
+        statistics.recordResponse(status: status, node: connection.node, latency: latency)
         let isCurrent = targets.targets[connection.node].generation == connection.generation
         if keepAlive, isCurrent, !isEnding {
             idle[connection.node].append(connection)
@@ -176,7 +176,7 @@ final class LoadEngine {
     }
 
     /// Closes idle connections to node processes that have been replaced.
-    private func closeFormer() {
+    private func closeStaleConnections() {
         for node in idle.indices {
             let generation = targets.targets[node].generation
             let former = idle[node].filter { $0.generation != generation }

@@ -5,7 +5,7 @@ enum LoadGeneratorCommand: Equatable {
     /// The node at this index is about to be killed, so its lost requests are expected.
     case kill(Int)
     /// The node at this index has restarted on this port.
-    case back(Int, port: Int)
+    case restarted(Int, port: Int)
     /// Send this many requests a second, 1 to 10,000.
     case rate(Int)
     /// Start a new latency measurement window.
@@ -20,7 +20,7 @@ enum LoadGeneratorCommand: Equatable {
         switch (word, numbers.count) {
         case ("ports", 1...16) where numbers.allSatisfy(Self.isPort): self = .ports(numbers)
         case ("kill", 1) where numbers[0] >= 0: self = .kill(numbers[0])
-        case ("back", 2) where numbers[0] >= 0 && Self.isPort(numbers[1]): self = .back(numbers[0], port: numbers[1])
+        case ("back", 2) where numbers[0] >= 0 && Self.isPort(numbers[1]): self = .restarted(numbers[0], port: numbers[1])
         case ("rate", 1) where (1...10_000).contains(numbers[0]): self = .rate(numbers[0])
         case ("window", 0): self = .window
         case ("end", 0): self = .end
@@ -32,7 +32,7 @@ enum LoadGeneratorCommand: Equatable {
         switch self {
         case .ports(let ports): "ports " + ports.map { "\($0)" }.joined(separator: " ")
         case .kill(let node): "kill \(node)"
-        case .back(let node, let port): "back \(node) \(port)"
+        case .restarted(let node, let port): "back \(node) \(port)"
         case .rate(let rate): "rate \(rate)"
         case .window: "window"
         case .end: "end"

@@ -5,7 +5,7 @@ import Terminal
 
 package enum LoadProcess {
     /// The time allowed for in-flight requests at shutdown.
-    private static let endMax = Duration.seconds(8)
+    private static let shutdownTimeout = Duration.seconds(8)
 
     /// Executes each ``LoadOrder`` from stdin, and prints ``LoadResults`` after each one and every half second.
     ///
@@ -24,7 +24,7 @@ package enum LoadProcess {
         ParentWatch.start(
             line: { line in
                 guard let order = LoadGeneratorCommand(line: line) else { return }
-                loop.execute { Console.print(engine.value.follow(order).line) }
+                loop.execute { Console.print(engine.value.execute(order).line) }
             },
             end: { loop.execute { engine.value.end() } }
         )
@@ -40,10 +40,10 @@ package enum LoadProcess {
             guard state.isEnding else { continue }
             let began = endBegan ?? .now
             endBegan = began
-            if state.isIdle || .now - began > endMax { break }
+            if state.isIdle || .now - began > shutdownTimeout { break }
         }
         try await loop.submit { Console.print(engine.value.statistics.current.line) }.get()
-        let wasTold = try await loop.submit { engine.value.wasToldToEnd }.get()
+        let wasTold = try await loop.submit { engine.value.wasStoppedByCommand }.get()
         if !wasTold { await remove(directory) }
         try await group.shutdownGracefully()
     }

@@ -4,5 +4,5 @@ import NIOCore
 struct LoadRequest {
     let began: NIODeadline
     /// The nodes not yet tried, in order.
-    var rest: [Int]
+    var untriedNodes: [Int]
 }

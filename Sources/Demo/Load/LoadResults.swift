@@ -3,18 +3,18 @@ import FoundationEssentials
 /// The load generator's cumulative results, printed as a JSON line on its stdout.
 struct LoadResults: Codable, Equatable {
     /// Response counts by status class, from 1xx at index 0 to 5xx at index 4.
-    var answers = [0, 0, 0, 0, 0]
+    var responses = [0, 0, 0, 0, 0]
     /// Requests that got no complete response, or that no node accepted.
     var broken = 0
     /// Requests in flight on a node when the demo killed it.
-    var cut = 0
+    var lostToKill = 0
     /// Requests sent to another node because the first was down.
-    var moved = 0
+    var failedOver = 0
     /// Requests not sent because too many were in flight.
-    var heldBack = 0
-    var answersByNode: [Int] = []
+    var skipped = 0
+    var responsesByNode: [Int] = []
     /// The number of responses in the current measurement window.
-    var windowAnswers = 0
+    var windowResponses = 0
     /// The window's median latency in microseconds.
     var windowP50 = 0
     /// The window's 99th percentile latency in microseconds.
@@ -24,21 +24,21 @@ struct LoadResults: Codable, Equatable {
     /// The overall 99th percentile latency in microseconds.
     var p99 = 0
     /// The number of commands executed.
-    var orders = 0
+    var commandCount = 0
 
     private enum CodingKeys: String, CodingKey {
-        case answers, broken, cut, moved, heldBack, answersByNode, windowAnswers, windowP50, windowP99, p50, p99, orders
+        case responses = "answers", broken, lostToKill = "cut", failedOver = "moved", skipped = "heldBack", responsesByNode = "answersByNode", windowResponses = "windowAnswers", windowP50, windowP99, p50, p99, commandCount = "orders"
     }
 
-    var answered: Int { answers.reduce(0, +) }
+    var responseCount: Int { responses.reduce(0, +) }
     /// Client-visible failures, excluding requests lost to the deliberate kill.
-    var failures: Int { broken + answers[4] }
+    var failures: Int { broken + responses[4] }
 
     init() {}
 
     /// Parses a line, or returns nil if it is malformed.
     init?(line: String) {
-        guard let report = try? JSONDecoder().decode(LoadResults.self, from: Data(line.utf8)), report.answers.count == 5
+        guard let report = try? JSONDecoder().decode(LoadResults.self, from: Data(line.utf8)), report.responses.count == 5
         else { return nil }
         self = report
     }

@@ -24,13 +24,13 @@ struct LoadTargets {
     }
 
     /// Applies the commands that concern nodes.
-    mutating func follow(_ order: LoadGeneratorCommand) {
+    mutating func apply(_ order: LoadGeneratorCommand) {
         switch order {
         case .ports(let ports):
             for (node, port) in zip(targets.indices, ports) { replace(node, port: port) }
         case .kill(let node) where targets.indices.contains(node): targets[node].isKilled = true
-        case .back(let node, let port) where targets.indices.contains(node): replace(node, port: port)
-        case .kill, .back, .rate, .window, .end: break
+        case .restarted(let node, let port) where targets.indices.contains(node): replace(node, port: port)
+        case .kill, .restarted, .rate, .window, .end: break
         }
     }
 

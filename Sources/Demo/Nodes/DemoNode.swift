@@ -11,7 +11,7 @@ final class DemoNode {
     /// The listener's port, or 0 until the node is ready.
     private(set) var port = 0
     /// Nil until the node is ready.
-    private(set) var page: String?
+    private(set) var dashboardURL: String?
     private var reader: LineReader?
     /// Nil for a standalone node, and until the node has started.
     private(set) var gossipAddress: String?
@@ -39,7 +39,7 @@ final class DemoNode {
             stateDirectory: files.directory,
             cluster: cluster
         )
-        (port, page, gossipAddress) = (0, nil, nil)
+        (port, dashboardURL, gossipAddress) = (0, nil, nil)
         // Remove the stale socket of a killed process.
         unlink(adminSocket)
         let file = try files.write(configuration.yaml, to: "\(name).yaml")
@@ -51,14 +51,14 @@ final class DemoNode {
     /// Returns whether the node is gossiping, and records its gossip address.
     func isGossiping() -> Bool {
         guard gossipAddress == nil else { return true }
-        gossipAddress = (try? admin.members())?.first(where: \.isOwn)?.address
+        gossipAddress = (try? admin.members())?.first(where: \.isLocal)?.address
         return gossipAddress != nil
     }
 
     /// Returns whether the node is ready, and records its port.
     func isReady() -> Bool {
-        if page == nil { page = reader?.lines(timeout: 0).first.map { "http://127.0.0.1:\($0)/" } }
-        guard page != nil, let status = try? admin.status(), status.ready, let listener = status.listeners.first,
+        if dashboardURL == nil { dashboardURL = reader?.lines(timeout: 0).first.map { "http://127.0.0.1:\($0)/" } }
+        guard dashboardURL != nil, let status = try? admin.status(), status.ready, let listener = status.listeners.first,
             case .ip(_, let port)? = Endpoint(text: listener.address)
         else { return false }
         self.port = port
@@ -68,9 +68,9 @@ final class DemoNode {
     /// Kills the process with SIGKILL.
     func kill() {
         process?.send(signal: SIGKILL)
-        if let process { _ = process.waitForEnd(until: .now + .seconds(5)) }
+        if let process { _ = process.waitForExit(until: .now + .seconds(5)) }
         (process, reader) = (nil, nil)
-        (port, page, gossipAddress) = (0, nil, nil)
+        (port, dashboardURL, gossipAddress) = (0, nil, nil)
     }
 
     /// The node's view of the backends, or nil if it does not respond.

@@ -19,7 +19,7 @@ final class ChildProcess {
     let output: Int32
     let pid: pid_t
     private var input: Int32
-    private var knownEnding: Termination?
+    private var knownTermination: Termination?
 
     /// Starts `apus ARGUMENTS` in a new process group, with stderr redirected to the file `log`.
     init(name: String, arguments: [String], log: String) throws {
@@ -54,7 +54,7 @@ final class ChildProcess {
     }
 
     /// Writes a line to the child's stdin, and returns false if that fails.
-    func say(_ line: String) -> Bool {
+    func writeLine(_ line: String) -> Bool {
         let bytes = Array((line + "\n").utf8)
         return input >= 0 && write(input, bytes, bytes.count) == bytes.count
     }
@@ -67,23 +67,23 @@ final class ChildProcess {
 
     /// Sends a signal unless the child has exited.
     func send(signal: Int32) {
-        if ending == nil { kill(pid, signal) }
+        if termination == nil { kill(pid, signal) }
     }
 
     /// How the child exited, or nil while it is running.
-    var ending: Termination? {
-        if let knownEnding { return knownEnding }
+    var termination: Termination? {
+        if let knownTermination { return knownTermination }
         var status: Int32 = 0
         guard waitpid(pid, &status, WNOHANG) == pid else { return nil }
         let signal = status & 0x7F
-        knownEnding = signal == 0 ? .exited((status >> 8) & 0xFF) : .killed(signal: signal)
-        return knownEnding
+        knownTermination = signal == 0 ? .exited((status >> 8) & 0xFF) : .killed(signal: signal)
+        return knownTermination
     }
 
     /// Waits for the child to exit, and kills it at the deadline.
-    func waitForEnd(until deadline: ContinuousClock.Instant) -> Termination {
+    func waitForExit(until deadline: ContinuousClock.Instant) -> Termination {
         while true {
-            if let ending { return ending }
+            if let termination { return termination }
             if ContinuousClock.now >= deadline { kill(pid, SIGKILL) }
             usleep(10_000)
         }

@@ -2,7 +2,7 @@
 struct DemoScript: Equatable {
     /// A scenario and its allotted time.
     struct Slot: Equatable {
-        var act: DemoScenario
+        var scenario: DemoScenario
         var length: Duration
     }
 
@@ -27,34 +27,34 @@ struct DemoScript: Equatable {
     init(seconds: Int?) {
         guard let seconds else {
             lead = Self.lead
-            slots = DemoScenario.allCases.map { Slot(act: $0, length: $0.length) }
+            slots = DemoScenario.allCases.map { Slot(scenario: $0, length: $0.length) }
             omitted = []
             repeats = true
             return
         }
         repeats = false
         let all = Duration.seconds(seconds)
-        var acts: [DemoScenario] = []
+        var scenarios: [DemoScenario] = []
         var least = Self.leadMin
-        for act in Self.importance where least + act.lengthMin <= all {
-            acts.append(act)
-            least += act.lengthMin
+        for scenario in Self.importance where least + scenario.lengthMin <= all {
+            scenarios.append(scenario)
+            least += scenario.lengthMin
         }
-        omitted = DemoScenario.allCases.filter { !acts.contains($0) }
-        acts = DemoScenario.allCases.filter(acts.contains)
+        omitted = DemoScenario.allCases.filter { !scenarios.contains($0) }
+        scenarios = DemoScenario.allCases.filter(scenarios.contains)
         // Distribute the time above the minimums in proportion to the extra time that each scenario prefers.
-        let wanted = acts.reduce(Self.lead) { $0 + $1.length }
+        let wanted = scenarios.reduce(Self.lead) { $0 + $1.length }
         let part = min(1, (all - least) / max(wanted - least, .nanoseconds(1)))
         func between(_ low: Duration, _ high: Duration) -> Duration { low + (high - low) * part }
         lead = between(Self.leadMin, Self.lead)
-        slots = acts.map { Slot(act: $0, length: between($0.lengthMin, $0.length)) }
+        slots = scenarios.map { Slot(scenario: $0, length: between($0.lengthMin, $0.length)) }
         fill(all)
     }
 
     /// Fills the remaining time by repeating the cycle, then by extending the comparison.
     private mutating func fill(_ all: Duration) {
         var left = all - slots.reduce(lead) { $0 + $1.length }
-        let again = Self.cycle.map { Slot(act: $0, length: $0.length) }
+        let again = Self.cycle.map { Slot(scenario: $0, length: $0.length) }
         let length = again.reduce(Duration.zero) { $0 + $1.length }
         while omitted.isEmpty, left >= length {
             slots.insert(contentsOf: again, at: 0)

@@ -5,7 +5,7 @@ struct DemoComparison: Equatable {
     struct RunResult: Equatable {
         /// The measurement's duration.
         var seconds: Double
-        var answers: Int
+        var responses: Int
         /// The ratio of the maximum to the mean in-flight count, normalized by weight.
         var maxOverMean: Double?
         /// Latencies in microseconds.
@@ -15,17 +15,17 @@ struct DemoComparison: Equatable {
 
     /// Requests a second.
     var rate: Int
-    var with: RunResult
-    var without: RunResult
+    var clustered: RunResult
+    var standalone: RunResult
 
     var lines: [String] {
         var table = TextTable([
             ("\(rate) REQUESTS A SECOND", .left), ("SECONDS", .right), ("RESPONSES", .right),
             ("MAX/MEAN IN FLIGHT", .right), ("P50", .right), ("P99", .right),
         ])
-        for (name, side) in [("clustered nodes", with), ("standalone nodes", without)] {
+        for (name, side) in [("clustered nodes", clustered), ("standalone nodes", standalone)] {
             table.add([
-                name, Self.text(side.seconds, decimals: 1), DemoNumberFormat.count(side.answers),
+                name, Self.text(side.seconds, decimals: 1), DemoNumberFormat.count(side.responses),
                 side.maxOverMean.map { Self.text($0, decimals: 2) } ?? "-", DemoNumberFormat.milliseconds(side.p50),
                 DemoNumberFormat.milliseconds(side.p99),
             ])

@@ -12,7 +12,7 @@ struct DemoSummary {
 
     var lines: [String] {
         let tenths = Int(max(elapsed.inSeconds, 0) * 10)
-        var lines = ["", "apus demo ran for \(tenths / 10).\(tenths % 10) s", ""] + facts + [""] + shares + [""]
+        var lines = ["", "apus demo ran for \(tenths / 10).\(tenths % 10) s", ""] + totals + [""] + shares + [""]
         if let comparison {
             lines += comparison.lines
         } else {
@@ -24,25 +24,25 @@ struct DemoSummary {
         return lines
     }
 
-    private var facts: [String] {
+    private var totals: [String] {
         let seconds = max(elapsed.inSeconds, 0.001)
-        var facts = TextTable([
-            ("requests", .left), (DemoNumberFormat.count(load.answered + load.broken + load.cut), .left),
+        var totals = TextTable([
+            ("requests", .left), (DemoNumberFormat.count(load.responseCount + load.broken + load.lostToKill), .left),
         ])
-        facts.add(["rate", "\(DemoNumberFormat.count(Int(Double(load.answered) / seconds))) responses per second"])
-        let classes = load.answers.enumerated().filter { $0.element > 0 }
+        totals.add(["rate", "\(DemoNumberFormat.count(Int(Double(load.responseCount) / seconds))) responses per second"])
+        let classes = load.responses.enumerated().filter { $0.element > 0 }
             .map { "\($0.offset + 1)xx \(DemoNumberFormat.count($0.element))" }
-        facts.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
-        facts.add(["latency", "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))"])
-        facts.add([
+        totals.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
+        totals.add(["latency", "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))"])
+        totals.add([
             "failures seen by clients",
             "\(DemoNumberFormat.count(load.failures)) "
-                + "(\(DemoNumberFormat.count(load.answers[4])) got 5xx, \(DemoNumberFormat.count(load.broken)) got no response)",
+                + "(\(DemoNumberFormat.count(load.responses[4])) got 5xx, \(DemoNumberFormat.count(load.broken)) got no response)",
         ])
-        facts.add(["cut off by kill -9", "\(DemoNumberFormat.count(load.cut)) (on purpose; not among the failures)"])
-        facts.add(["went to another node", "\(DemoNumberFormat.count(load.moved))"])
-        if load.heldBack > 0 { facts.add(["not sent", "\(DemoNumberFormat.count(load.heldBack)) (too many in flight)"]) }
-        return facts.lines
+        totals.add(["cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (on purpose; not among the failures)"])
+        totals.add(["went to another node", "\(DemoNumberFormat.count(load.failedOver))"])
+        if load.skipped > 0 { totals.add(["not sent", "\(DemoNumberFormat.count(load.skipped)) (too many in flight)"]) }
+        return totals.lines
     }
 
     private var shares: [String] {

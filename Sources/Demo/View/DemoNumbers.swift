@@ -24,7 +24,7 @@ enum DemoNumberFormat {
     }
 
     /// A duration in whole milliseconds: `1,068 ms`.
-    static func whole(_ duration: Duration) -> String {
+    static func wholeMilliseconds(_ duration: Duration) -> String {
         "\(count(Int((duration.inSeconds * 1_000).rounded()))) ms"
     }
 
@@ -38,6 +38,6 @@ enum DemoNumberFormat {
     ///
     /// A nil duration means that it timed out.
     static func outcome(_ took: Duration?, _ what: String) -> String {
-        took.map { "\(what) after \(whole($0))" } ?? "not \(what) in time"
+        took.map { "\(what) after \(wholeMilliseconds($0))" } ?? "not \(what) in time"
     }
 }

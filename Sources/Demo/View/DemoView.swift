@@ -6,7 +6,7 @@ import Terminal
 struct DemoView {
     struct Snapshot {
         var time: ContinuousClock.Instant
-        var page: String
+        var dashboardURL: String
         var nodes: [String]
         /// The node whose member list is shown.
         var observer: String
@@ -28,7 +28,7 @@ struct DemoView {
         let title =
             "apus demo: \(now.nodes.count) nodes, \(now.backends.count) backends, \(Int(elapsed.inSeconds)) s "
             + "(Ctrl-C to quit)"
-        var lines = [ScreenLine(text: title, style: .heading), ScreenLine(text: "dashboard: \(now.page)")]
+        var lines = [ScreenLine(text: title, style: .heading), ScreenLine(text: "dashboard: \(now.dashboardURL)")]
         lines += nodeLines + [ScreenLine(text: "")] + backendLines + [ScreenLine(text: "")] + loadLines
         lines.append(ScreenLine(text: ""))
         lines += story.suffix(Self.storyLinesMax).map { ScreenLine(text: $0) }
@@ -88,20 +88,20 @@ struct DemoView {
         let failures = "failures seen by clients: \(DemoNumberFormat.count(load.failures))"
         return [
             ScreenLine(
-                text: "clients: \(perSecond(load.answered, before?.load.answered)) responses per second, "
-                    + "\(DemoNumberFormat.count(load.answered)) in all, \(latency)"
+                text: "clients: \(perSecond(load.responseCount, before?.load.responseCount)) responses per second, "
+                    + "\(DemoNumberFormat.count(load.responseCount)) in all, \(latency)"
             ),
             ScreenLine(
-                text: "\(failures); cut off by kill -9: \(load.cut); went to another node: \(load.moved)",
+                text: "\(failures); cut off by kill -9: \(load.lostToKill); went to another node: \(load.failedOver)",
                 style: load.failures > 0 ? .alarm : .plain
             ),
         ]
     }
 
     private func rate(of node: Int) -> String {
-        guard now.load.answersByNode.indices.contains(node) else { return "-" }
-        let earlier = before?.load.answersByNode ?? []
-        return perSecond(now.load.answersByNode[node], earlier.indices.contains(node) ? earlier[node] : nil)
+        guard now.load.responsesByNode.indices.contains(node) else { return "-" }
+        let earlier = before?.load.responsesByNode ?? []
+        return perSecond(now.load.responsesByNode[node], earlier.indices.contains(node) ? earlier[node] : nil)
     }
 
     private func perSecond(_ count: Int, _ earlier: Int?) -> String {

@@ -34,11 +34,11 @@ struct ListedContainer: Decodable {
     private struct NetworkEndpoint: Decodable {
         enum CodingKeys: String, CodingKey {
             case address = "IPAddress"
-            case longAddress = "GlobalIPv6Address"
+            case ipv6Address = "GlobalIPv6Address"
         }
 
         var address: String?
-        var longAddress: String?
+        var ipv6Address: String?
     }
 
     private struct Settings: Decodable {
@@ -69,17 +69,17 @@ struct ListedContainer: Decodable {
     /// Returns nil if it is not a list.
     ///
     /// `isShared`: Whether this node is on the network of an address.
-    static func containers(in answer: [UInt8], isShared: (String) -> Bool) -> [Container]? {
-        guard let elements = try? JSONDecoder().decode([LenientEntry].self, from: Data(answer)) else { return nil }
+    static func containers(in response: [UInt8], isShared: (String) -> Bool) -> [Container]? {
+        guard let elements = try? JSONDecoder().decode([LenientEntry].self, from: Data(response)) else { return nil }
         let listed = elements.compactMap(\.container)
         return listed.map { own in
             // A container that shares another's network namespace has no addresses or ports itself.
-            let lender = own.lender.flatMap { id in listed.first { $0.id == id } } ?? own
+            let networkOwner = own.networkOwner.flatMap { id in listed.first { $0.id == id } } ?? own
             return Container(
                 name: own.name,
                 labels: own.labels ?? [:],
-                networks: lender.networks(isShared: isShared),
-                ports: Set(own.portNumbers + lender.portNumbers).sorted(),
+                networks: networkOwner.networks(isShared: isShared),
+                ports: Set(own.portNumbers + networkOwner.portNumbers).sorted(),
                 isReady: own.isReady,
                 created: own.created
             )
@@ -95,7 +95,7 @@ struct ListedContainer: Decodable {
     }
 
     /// The ID of the container whose network namespace this one shares.
-    private var lender: String? {
+    private var networkOwner: String? {
         guard let mode = host?.mode, mode.hasPrefix("container:") else { return nil }
         return String(mode.dropFirst("container:".count))
     }
@@ -111,8 +111,8 @@ struct ListedContainer: Decodable {
     }
 
     private func networks(isShared: (String) -> Bool) -> [Container.Network] {
-        (settings?.networks ?? [:]).sorted { $0.key < $1.key }.compactMap { name, place in
-            let addresses = [place.address, place.longAddress].compactMap(\.self).filter { !$0.isEmpty }
+        (settings?.networks ?? [:]).sorted { $0.key < $1.key }.compactMap { name, endpoint in
+            let addresses = [endpoint.address, endpoint.ipv6Address].compactMap(\.self).filter { !$0.isEmpty }
             return addresses.first.map { Container.Network(name: name, address: $0, isShared: isShared($0)) }
         }
     }

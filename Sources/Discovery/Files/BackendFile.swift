@@ -11,7 +11,7 @@ package struct BackendFile: Sendable {
     /// Identifies the version of the file that was read; nil when there was none.
     let stamp: FileStamp?
     /// The backend list or the error.
-    package let answer: DiscoveryResult<BackendListEntry>
+    package let result: DiscoveryResult<BackendListEntry>
     package var isMissing: Bool { stamp == nil }
 
     /// Reads a file.
@@ -20,14 +20,14 @@ package struct BackendFile: Sendable {
     package init(path: String) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY)
         guard descriptor >= 0 else {
-            answer = .failed(reason: "cannot be read: \(Self.text(errno))")
+            result = .failed(reason: "cannot be read: \(Self.errorDescription(errno))")
             stamp = FileStamp(path: path)
             return
         }
         defer { close(descriptor) }
         var status = stat()
         guard fstat(descriptor, &status) == 0 else {
-            answer = .failed(reason: "cannot be read: \(Self.text(errno))")
+            result = .failed(reason: "cannot be read: \(Self.errorDescription(errno))")
             stamp = nil
             return
         }
@@ -35,14 +35,14 @@ package struct BackendFile: Sendable {
         // Pipes and devices can neither be read twice nor be watched.
         guard status.st_mode & S_IFMT == S_IFREG else {
             let kind = status.st_mode & S_IFMT == S_IFDIR ? "a directory" : "a pipe or a device"
-            answer = .failed(reason: "is \(kind); give the path of a file")
+            result = .failed(reason: "is \(kind); give the path of a file")
             return
         }
         do throws(ReadFailure) {
             let bytes = try Self.bytes(of: descriptor, size: Int(status.st_size))
-            answer = DiscoveryResult(list: bytes, named: path, lifetime: Self.lifetime)
+            result = DiscoveryResult(list: bytes, named: path, lifetime: Self.lifetime)
         } catch {
-            answer = .failed(reason: "cannot be read: \(Self.text(error.code))")
+            result = .failed(reason: "cannot be read: \(Self.errorDescription(error.code))")
         }
     }
 
@@ -64,5 +64,5 @@ package struct BackendFile: Sendable {
         return bytes
     }
 
-    private static func text(_ code: CInt) -> String { String(cString: strerror(code)) }
+    private static func errorDescription(_ code: CInt) -> String { String(cString: strerror(code)) }
 }

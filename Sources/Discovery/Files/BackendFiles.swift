@@ -12,9 +12,9 @@ final class BackendFileWatcher: Sendable {
     typealias Handler = @Sendable (_ path: String, _ answer: DiscoveryResult<BackendListEntry>) -> Void
 
     /// How long a recently written file has to stay unchanged before it is read, since the writer may not have finished.
-    private static let pause = Duration.milliseconds(50)
+    private static let settleTime = Duration.milliseconds(50)
     /// After this time it is read even if it keeps changing.
-    private static let patience = Duration.seconds(1)
+    private static let maxSettleTime = Duration.seconds(1)
 
     /// A file that is being written, or was recently.
     private struct Unsettled {
@@ -36,9 +36,9 @@ final class BackendFileWatcher: Sendable {
         /// Whether a changed file may be read: it was not written recently, or has stayed unchanged for a moment.
         mutating func settles(_ path: String, _ stamp: FileStamp?, at now: ContinuousClock.Instant) -> Bool {
             var file = unsettled.removeValue(forKey: path)
-            guard let stamp, stamp.isFresh else { return true }
+            guard let stamp, stamp.isRecentlyModified else { return true }
             if file?.stamp != stamp { file = Unsettled(stamp: stamp, since: now, began: file?.began ?? now) }
-            guard let file, now - file.since < pause, now - file.began < patience else { return true }
+            guard let file, now - file.since < settleTime, now - file.began < maxSettleTime else { return true }
             unsettled[path] = file
             return false
         }
@@ -50,7 +50,7 @@ final class BackendFileWatcher: Sendable {
     ///
     /// Call this regularly with the files that are due. A file on a hung disk blocks only its thread; the next call
     /// continues on another thread.
-    func look(at paths: [String], telling listener: @escaping Handler) {
+    func check(at paths: [String], onResult listener: @escaping Handler) {
         let hasWork = state.withLock { state in
             state.waiting += paths
             return !state.waiting.isEmpty
@@ -72,23 +72,23 @@ final class BackendFileWatcher: Sendable {
     private func work(_ listener: Handler) {
         var later: [String] = []
         while let path = state.withLock({ $0.waiting.popLast() }) {
-            if let answer = answer(of: path) { listener(path, answer) } else { later.append(path) }
+            if let result = loadList(of: path) { listener(path, result) } else { later.append(path) }
         }
         if !later.isEmpty { state.withLock { $0.waiting += later } }
     }
 
     /// The list in a file; nil when the file must be checked again a moment later.
-    private func answer(of path: String) -> DiscoveryResult<BackendListEntry>? {
+    private func loadList(of path: String) -> DiscoveryResult<BackendListEntry>? {
         let stamp = FileStamp(path: path)
         let (known, isSettled) = state.withLock { state -> (BackendFile?, Bool) in
             if let known = state.known[path], known.stamp == stamp { return (known, true) }
             return (nil, state.settles(path, stamp, at: .now))
         }
-        if let known { return known.answer }
+        if let known { return known.result }
         guard isSettled else { return nil }
         let file = BackendFile(path: path)
         state.withLock { $0.known[path] = file }
-        return file.answer
+        return file.result
     }
 }
 

@@ -12,7 +12,7 @@ struct StaleListPolicy: Sendable, Equatable {
 struct LookupProblem: Sendable, Equatable {
     var reason: String
     /// Whether the lookup succeeded but found no entries.
-    var isAnswer: Bool
+    var isEmptyResult: Bool
 }
 
 /// The last good list, which stays in use for a while if later lookups fail or are empty.
@@ -20,11 +20,11 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
     /// The list in use; empty before the first one, and after the last one has expired.
     private(set) var values: [Value] = []
     /// When a lookup last returned the list.
-    private(set) var confirmed: ContinuousClock.Instant?
+    private(set) var confirmedAt: ContinuousClock.Instant?
     /// The problem with the latest lookup, if any.
-    private(set) var trouble: LookupProblem?
+    private(set) var problem: LookupProblem?
     /// Whether any lookup has completed, even with a failure.
-    private(set) var isKnown = false
+    private(set) var hasResult = false
     /// Whether this node or a peer ever loaded the list, even if it was empty.
     private(set) var wasRead = false
     /// When the current run of empty results began.
@@ -38,38 +38,38 @@ struct CachedList<Value: Sendable & Equatable>: Sendable {
     ///
     /// - Returns: Whether the list changed, or this is the first result or the first list.
     mutating func receive(
-        _ answer: DiscoveryResult<Value>,
-        or told: AgedList<Value>? = nil,
+        _ result: DiscoveryResult<Value>,
+        or fromPeers: AgedList<Value>? = nil,
         at now: ContinuousClock.Instant,
         hold: StaleListPolicy
     ) -> Bool {
-        let before = (values, isKnown, wasRead)
-        isKnown = true
-        if case .failed = answer { wasRead = wasRead || told != nil } else { wasRead = true }
-        switch answer {
+        let before = (values, hasResult, wasRead)
+        hasResult = true
+        if case .failed = result { wasRead = wasRead || fromPeers != nil } else { wasRead = true }
+        switch result {
         case .found(let found, _) where !found.isEmpty:
             values = found
-            confirmed = now
-            (trouble, emptySince, failedSince) = (nil, nil, nil)
+            confirmedAt = now
+            (problem, emptySince, failedSince) = (nil, nil, nil)
         case .found:
-            takeNothing("the list is empty", at: now, hold: hold)
+            recordEmpty("the list is empty", at: now, hold: hold)
         case .none(let reason, _):
-            takeNothing(reason, at: now, hold: hold)
+            recordEmpty(reason, at: now, hold: hold)
         case .failed(let reason):
-            trouble = LookupProblem(reason: reason, isAnswer: false)
+            problem = LookupProblem(reason: reason, isEmptyResult: false)
             let since = failedSince ?? now
             failedSince = since
-            if let told, confirmed.map({ $0 < now - told.age }) ?? true {
-                (values, confirmed) = (told.values, now - told.age)
+            if let fromPeers, confirmedAt.map({ $0 < now - fromPeers.age }) ?? true {
+                (values, confirmedAt) = (fromPeers.values, now - fromPeers.age)
             }
-            if let limit = hold.failed, now - max(since, confirmed ?? since) >= limit { values = [] }
+            if let limit = hold.failed, now - max(since, confirmedAt ?? since) >= limit { values = [] }
         }
         return before.0 != values || !before.1 || before.2 != wasRead
     }
 
     /// Records an empty result, and drops the list once the hold time has passed.
-    private mutating func takeNothing(_ reason: String, at now: ContinuousClock.Instant, hold: StaleListPolicy) {
-        trouble = LookupProblem(reason: reason, isAnswer: true)
+    private mutating func recordEmpty(_ reason: String, at now: ContinuousClock.Instant, hold: StaleListPolicy) {
+        problem = LookupProblem(reason: reason, isEmptyResult: true)
         let since = emptySince ?? now
         (emptySince, failedSince) = (since, nil)
         if now - since >= hold.empty { values = [] }

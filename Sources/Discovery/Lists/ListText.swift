@@ -10,7 +10,7 @@ extension DiscoveryResult<BackendListEntry> {
     ///   - lifetime: How long the result is valid.
     init(list bytes: [UInt8], named name: String, sizeMax: Int = Configuration.fileSizeLimit, lifetime: Duration) {
         do throws(ConfigurationErrors) {
-            let list = try BackendListEntry.list(bytes: bytes, file: name, sizeMax: sizeMax)
+            let list = try BackendListEntry.list(bytes: bytes, file: name, maxSize: sizeMax)
             self =
                 list.isEmpty
                 ? .none(reason: "the list is empty", lifetime: lifetime) : .found(list, lifetime: lifetime)

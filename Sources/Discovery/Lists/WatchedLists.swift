@@ -2,13 +2,13 @@
 struct LookupEffects: Sendable, Equatable {
     /// Pools whose backends may have changed.
     var pools: Set<String> = []
-    var news: DiscoveryEvent?
+    var event: DiscoveryEvent?
 }
 
 /// A change in a list's state, logged once.
 enum DiscoveryEvent: Sendable, Equatable {
     /// There is no new list; `kept` values of the last one stay in use.
-    case trouble(String, kept: Int)
+    case problem(String, kept: Int)
     case recovered
 }
 
@@ -16,13 +16,13 @@ enum DiscoveryEvent: Sendable, Equatable {
 struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Sendable {
     /// A list and the state of its lookups.
     struct List: Sendable {
-        fileprivate(set) var held = CachedList<Value>()
+        fileprivate(set) var cached = CachedList<Value>()
         /// The names of the pools that use the list.
         fileprivate(set) var pools: Set<String> = []
         /// The number of lookups that returned no list.
         fileprivate(set) var failures = 0
         /// The number of consecutive failed lookups.
-        fileprivate var failuresInRow = 0
+        fileprivate var consecutiveFailures = 0
         fileprivate var began: ContinuousClock.Instant?
         fileprivate var due: ContinuousClock.Instant
     }
@@ -36,7 +36,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     var hold: StaleListPolicy
     private var lists: [Key: List] = [:]
     /// When each list is looked up next, or forgotten if no pool needs it; lists that are being looked up are missing.
-    private var agenda: [Key: ContinuousClock.Instant] = [:]
+    private var schedule: [Key: ContinuousClock.Instant] = [:]
     private var needs: [String: Set<Key>] = [:]
 
     init(interval: ClosedRange<Duration>, hold: StaleListPolicy) {
@@ -48,10 +48,10 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     var isEmpty: Bool { lists.isEmpty }
 
     /// Whether a lookup has ended, with whatever result, for each list that a pool needs.
-    var areKnown: Bool { lists.values.allSatisfy { $0.held.isKnown || $0.pools.isEmpty } }
+    var allHaveResults: Bool { lists.values.allSatisfy { $0.cached.hasResult || $0.pools.isEmpty } }
 
     /// The lists that a pool needs and that were never read.
-    func unread(of pool: String) -> [Key] { keys(of: pool).filter { lists[$0]?.held.wasRead == false } }
+    func unread(of pool: String) -> [Key] { keys(of: pool).filter { lists[$0]?.cached.wasRead == false } }
 
     /// The state of a list; nil when no pool needs it.
     subscript(key: Key) -> List? { lists[key] }
@@ -59,34 +59,34 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     func keys(of pool: String) -> Set<Key> { needs[pool] ?? [] }
 
     /// Sets the lists that a pool needs.
-    mutating func need(_ keys: Set<Key>, for pool: String, at now: ContinuousClock.Instant) {
+    mutating func setRequired(_ keys: Set<Key>, for pool: String, at now: ContinuousClock.Instant) {
         let before = needs[pool] ?? []
         guard keys != before else { return }
         needs[pool] = keys.isEmpty ? nil : keys
         for key in before.subtracting(keys) {
             lists[key]?.pools.remove(pool)
-            if lists[key]?.pools.isEmpty == true, agenda[key] != nil { agenda[key] = now + Self.retention }
+            if lists[key]?.pools.isEmpty == true, schedule[key] != nil { schedule[key] = now + Self.retention }
         }
         for key in keys.subtracting(before) {
-            if lists[key] == nil { agenda[key] = now }
+            if lists[key] == nil { schedule[key] = now }
             let wasUnused = lists[key]?.pools.isEmpty ?? true
             lists[key, default: List(due: now)].pools.insert(pool)
-            if wasUnused, agenda[key] != nil { agenda[key] = lists[key]?.due }
+            if wasUnused, schedule[key] != nil { schedule[key] = lists[key]?.due }
         }
     }
 
     /// Returns up to `limit` due lists, most overdue first, and evicts lists that have long been unused.
     mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Key] {
         var due: [(key: Key, time: ContinuousClock.Instant)] = []
-        for (key, time) in agenda where time <= now { due.append((key, time)) }
+        for (key, time) in schedule where time <= now { due.append((key, time)) }
         guard !due.isEmpty else { return [] }
         let forgotten = due.filter { lists[$0.key]?.pools.isEmpty ?? true }
-        for (key, _) in forgotten { (lists[key], agenda[key]) = (nil, nil) }
-        if !forgotten.isEmpty { due.removeAll { agenda[$0.key] == nil } }
+        for (key, _) in forgotten { (lists[key], schedule[key]) = (nil, nil) }
+        if !forgotten.isEmpty { due.removeAll { schedule[$0.key] == nil } }
         if due.count > limit { due.sort { $0.time < $1.time } }
         let begun = due.prefix(max(0, limit)).map(\.key)
         for key in begun {
-            agenda[key] = nil
+            schedule[key] = nil
             lists[key]?.began = now
         }
         return begun
@@ -98,60 +98,60 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     ///
     /// `customInterval`: Overrides ``interval`` for this list.
     mutating func receive(
-        _ answer: DiscoveryResult<Value>,
-        or told: AgedList<Value>? = nil,
+        _ result: DiscoveryResult<Value>,
+        or fromPeers: AgedList<Value>? = nil,
         for key: Key,
         at now: ContinuousClock.Instant,
-        chance: Double,
-        interval own: ClosedRange<Duration>? = nil
+        jitter: Double,
+        interval customInterval: ClosedRange<Duration>? = nil
     ) -> LookupEffects {
         guard var list = lists[key] else { return LookupEffects() }
-        let before = list.held
-        let isOther = list.held.receive(answer, or: told, at: now, hold: hold)
-        list.failures += list.held.trouble == nil ? 0 : 1
-        list.failuresInRow = list.held.trouble?.isAnswer == false ? list.failuresInRow + 1 : 0
-        list.due = now + wait(after: answer, failures: list.failuresInRow, chance: chance, within: own ?? interval)
+        let before = list.cached
+        let hasChanged = list.cached.receive(result, or: fromPeers, at: now, hold: hold)
+        list.failures += list.cached.problem == nil ? 0 : 1
+        list.consecutiveFailures = list.cached.problem?.isEmptyResult == false ? list.consecutiveFailures + 1 : 0
+        list.due = now + wait(after: result, failures: list.consecutiveFailures, jitter: jitter, within: customInterval ?? interval)
         lists[key] = list
-        agenda[key] = list.pools.isEmpty ? now + Self.retention : list.due
-        var outcome = LookupEffects(pools: isOther ? list.pools : [])
-        if let trouble = list.held.trouble {
-            let kept = list.held.values.count
+        schedule[key] = list.pools.isEmpty ? now + Self.retention : list.due
+        var outcome = LookupEffects(pools: hasChanged ? list.pools : [])
+        if let problem = list.cached.problem {
+            let kept = list.cached.values.count
             // The expiry of the stale list is also reported.
-            if trouble != before.trouble || kept != before.values.count {
-                outcome.news = .trouble(trouble.reason, kept: kept)
+            if problem != before.problem || kept != before.values.count {
+                outcome.event = .problem(problem.reason, kept: kept)
             }
-        } else if before.trouble != nil {
-            outcome.news = .recovered
+        } else if before.problem != nil {
+            outcome.event = .recovered
         }
         return outcome
     }
 
     /// Schedules a list, which seems to be wrong, for the earliest lookup that the interval allows.
-    mutating func hurry(_ key: Key, at now: ContinuousClock.Instant) {
-        guard let list = lists[key], !list.pools.isEmpty, let due = agenda[key] else { return }
+    mutating func refreshSoon(_ key: Key, at now: ContinuousClock.Instant) {
+        guard let list = lists[key], !list.pools.isEmpty, let due = schedule[key] else { return }
         let earliest = list.began.map { max(now, $0 + interval.lowerBound) } ?? now
-        agenda[key] = min(due, earliest)
+        schedule[key] = min(due, earliest)
     }
 
     /// Schedules an early lookup for each of a pool's empty lists.
-    mutating func hurryEmpty(of pool: String, at now: ContinuousClock.Instant) {
-        for key in keys(of: pool) where lists[key]?.held.values.isEmpty ?? false { hurry(key, at: now) }
+    mutating func refreshEmptySoon(of pool: String, at now: ContinuousClock.Instant) {
+        for key in keys(of: pool) where lists[key]?.cached.values.isEmpty ?? false { refreshSoon(key, at: now) }
     }
 
     /// The delay until the next lookup: the TTL, or an exponential backoff after failures.
     private func wait(
-        after answer: DiscoveryResult<Value>,
+        after result: DiscoveryResult<Value>,
         failures: Int,
-        chance: Double,
+        jitter: Double,
         within interval: ClosedRange<Duration>
     ) -> Duration {
         let wanted =
-            switch answer {
+            switch result {
             case .found(_, let lifetime), .none(_, let lifetime): lifetime
             case .failed: interval.lowerBound * (1 << min(max(0, failures - 1), 10))
             }
         // Shortened by up to a fifth, so that names that were first looked up together do not stay in step.
-        let wait = min(wanted, interval.upperBound) * (1 - 0.2 * chance)
+        let wait = min(wanted, interval.upperBound) * (1 - 0.2 * jitter)
         return max(wait, interval.lowerBound)
     }
 }

@@ -7,7 +7,7 @@ import Synchronization
 /// would switch to the other family and back.
 final class DualStackAddressCache: Sendable {
     /// How long addresses are kept without a new answer.
-    private static let keptFor = Duration.seconds(600)
+    private static let retention = Duration.seconds(600)
     /// The maximum number of names with addresses of both families that are remembered.
     private static let limit = 4_096
 
@@ -24,7 +24,7 @@ final class DualStackAddressCache: Sendable {
         guard let first = Self.found(one) ?? Self.found(other) else { return one.isAnswer ? other : one }
         guard one.isAnswer, other.isAnswer else {
             var joined = first
-            joined.addresses += kept(for: name).filter { $0.isIPv6 != first.addresses[0].isIPv6 }
+            joined.addresses += cachedAddresses(for: name).filter { $0.isIPv6 != first.addresses[0].isIPv6 }
             return .records(joined)
         }
         guard Self.found(one) != nil, let second = Self.found(other) else {
@@ -34,7 +34,7 @@ final class DualStackAddressCache: Sendable {
         var joined = first
         joined.addresses += second.addresses
         joined.lifetime = min(first.lifetime, second.lifetime)
-        keep(joined.addresses, for: name)
+        store(joined.addresses, for: name)
         return .records(joined)
     }
 
@@ -42,15 +42,15 @@ final class DualStackAddressCache: Sendable {
         reply.records.flatMap { $0.addresses.isEmpty ? nil : $0 }
     }
 
-    private func kept(for name: String) -> [ScopedAddress] {
+    private func cachedAddresses(for name: String) -> [ScopedAddress] {
         let entry = entries.withLock { $0[name] }
-        return entry.flatMap { $0.time.duration(to: .now) < Self.keptFor ? $0.addresses : nil } ?? []
+        return entry.flatMap { $0.time.duration(to: .now) < Self.retention ? $0.addresses : nil } ?? []
     }
 
-    private func keep(_ addresses: [ScopedAddress], for name: String) {
+    private func store(_ addresses: [ScopedAddress], for name: String) {
         entries.withLock { entries in
             if entries.count >= Self.limit {
-                entries = entries.filter { $0.value.time.duration(to: .now) < Self.keptFor }
+                entries = entries.filter { $0.value.time.duration(to: .now) < Self.retention }
             }
             if entries.count < Self.limit || entries[name] != nil {
                 entries[name] = Entry(addresses: addresses, time: .now)

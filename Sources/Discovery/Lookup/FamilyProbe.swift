@@ -7,12 +7,12 @@ enum AddressFamilyProbe {
     /// The shortest and the longest time between two probes; a failed connection to a backend causes the next one earlier.
     static let interval = Duration.seconds(1)...Duration.seconds(3_600)
     /// The timeout for all addresses of one family.
-    private static let patience = Duration.seconds(1)
+    private static let timeout = Duration.seconds(1)
     /// The maximum number of addresses of one family that are tried.
     private static let limit = 8
 
     /// The family that accepts connections on the host's port, preferring IPv4.
-    static func answer(_ endpoint: Endpoint, _ addresses: [ScopedAddress]) async -> DiscoveryResult<AddressFamily> {
+    static func probe(_ endpoint: Endpoint, _ addresses: [ScopedAddress]) async -> DiscoveryResult<AddressFamily> {
         guard case .host(_, let port) = endpoint else { return .failed(reason: "not a hostname") }
         let found = await BlockingWorkThread.value { () -> AddressFamily? in
             if accepts(addresses.filter { !$0.isIPv6 }, port: port) { return .ipv4 }
@@ -30,7 +30,7 @@ enum AddressFamilyProbe {
         var waits = addresses.prefix(limit).compactMap { connect(to: $0, port: port) }
             .map { pollfd(fd: $0, events: Int16(POLLOUT), revents: 0) }
         defer { for wait in waits { close(wait.fd) } }
-        let end = ContinuousClock.now + patience
+        let end = ContinuousClock.now + timeout
         while !waits.isEmpty {
             let left = (end - ContinuousClock.now) / .milliseconds(1)
             guard left > 0 else { break }

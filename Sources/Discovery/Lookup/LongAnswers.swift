@@ -17,7 +17,7 @@ final class LargeDNSResponses: Sendable {
         questions.withLock { $0.contains(Question(name: name, type: type)) }
     }
 
-    func note(_ name: String, _ type: DNSRecordType, isLong: Bool) {
+    func record(_ name: String, _ type: DNSRecordType, isLong: Bool) {
         let question = Question(name: name, type: type)
         questions.withLock { questions in
             if !isLong {

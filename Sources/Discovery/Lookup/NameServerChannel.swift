@@ -7,29 +7,29 @@ import Glibc
 final class NameServerChannel {
     let settings: NameServerSettings
     /// Whether the channel uses only TCP, with a single attempt, for responses too large for UDP.
-    let isForLongAnswers: Bool
+    let forcesTCP: Bool
     private let channel: OpaquePointer
     private let pending = Counter()
     /// The EDNS payload size, which avoids IP fragmentation (DNS flag day 2020).
-    private static let datagramMax: CInt = 1_232
+    private static let maxUDPPayload: CInt = 1_232
 
     /// The number of pending queries.
     var count: Int { pending.value }
 
     /// Creates a channel; nil when memory or file descriptors have run out.
-    init?(_ settings: NameServerSettings, isForLongAnswers: Bool) {
+    init?(_ settings: NameServerSettings, forcesTCP: Bool) {
         self.settings = settings
-        self.isForLongAnswers = isForLongAnswers
+        self.forcesTCP = forcesTCP
         guard Self.libraryStatus == ARES_SUCCESS else { return nil }
         var options = cares_options()
         // Accept truncated responses, because TCP may be blocked. EDNS makes them rare.
         options.known.flags =
-            isForLongAnswers || settings.usesTCP ? ARES_FLAG_USEVC : ARES_FLAG_IGNTC | ARES_FLAG_EDNS
-        options.known.ednspsz = Self.datagramMax
+            forcesTCP || settings.usesTCP ? ARES_FLAG_USEVC : ARES_FLAG_IGNTC | ARES_FLAG_EDNS
+        options.known.ednspsz = Self.maxUDPPayload
         options.known.timeout = CInt(clamping: Int64(settings.timeout / .milliseconds(1)))
-        options.known.tries = isForLongAnswers ? 1 : CInt(settings.attempts)
-        let turns = settings.rotates ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE
-        let mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | turns | cares_query_cache
+        options.known.tries = forcesTCP ? 1 : CInt(settings.attempts)
+        let rotation = settings.rotates ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE
+        let mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | rotation | cares_query_cache
         var made: OpaquePointer?
         let status = withUnsafeMutableBytes(of: &options) { bytes in
             ares_init_options(&made, bytes.baseAddress?.assumingMemoryBound(to: ares_options.self), mask)
@@ -52,9 +52,9 @@ final class NameServerChannel {
     /// Sends a query.
     ///
     /// Its callback may run before this returns.
-    func ask(_ question: DNSQuery) {
+    func query(_ question: DNSQuery) {
         pending.value += 1
-        let asked = Unmanaged.passRetained(QueryContext(question, pending))
+        let context = Unmanaged.passRetained(QueryContext(question, pending))
         ares_query(
             channel,
             question.name,
@@ -62,17 +62,17 @@ final class NameServerChannel {
             CInt(question.type.rawValue),
             { argument, status, _, message, length in
                 guard let argument else { return }
-                let asked = Unmanaged<QueryContext>.fromOpaque(argument).takeRetainedValue()
-                asked.pending.value -= 1
+                let context = Unmanaged<QueryContext>.fromOpaque(argument).takeRetainedValue()
+                context.pending.value -= 1
                 let bytes = UnsafeBufferPointer(start: message, count: message == nil ? 0 : Int(length))
-                asked.question.answer(DNSReply(status: status, message: bytes))
+                context.question.completion(DNSReply(status: status, message: bytes))
             },
-            asked.toOpaque()
+            context.toOpaque()
         )
     }
 
     /// The sockets to wait for, with their events.
-    var waits: [pollfd] {
+    var pollDescriptors: [pollfd] {
         var sockets = [ares_socket_t](repeating: ARES_SOCKET_BAD, count: Int(ARES_GETSOCK_MAXNUM))
         let bits = ares_getsock(channel, &sockets, CInt(sockets.count))
         return sockets.indices.compactMap { index in
@@ -85,7 +85,7 @@ final class NameServerChannel {
     }
 
     /// Milliseconds until the next timeout; nil when no query is in progress.
-    var patience: CInt? {
+    var nextTimeout: CInt? {
         var time = timeval()
         guard ares_timeout(channel, nil, &time) != nil else { return nil }
         // Rounded up: otherwise the loop would spin during the last millisecond.
@@ -93,8 +93,8 @@ final class NameServerChannel {
     }
 
     /// Reads and writes where that is possible, and handles timeouts.
-    func advance(_ waits: some Sequence<pollfd>) {
-        for wait in waits where wait.revents != 0 {
+    func advance(_ pollDescriptors: some Sequence<pollfd>) {
+        for wait in pollDescriptors where wait.revents != 0 {
             let isWritable = wait.revents & Int16(POLLOUT) != 0
             // Errors of a socket are noticed by reading from it.
             let isReadable = wait.revents & ~Int16(POLLOUT) != 0

@@ -8,9 +8,9 @@ struct DNSQuery: Sendable {
     var type: DNSRecordType
     var settings: NameServerSettings
     /// Whether to use TCP, because a UDP response may be truncated.
-    var isForLongAnswer = false
+    var forcesTCP = false
     /// Called once with the reply, on the DNS thread.
-    var answer: @Sendable (DNSReply) -> Void
+    var completion: @Sendable (DNSReply) -> Void
 }
 
 /// Runs concurrent DNS queries on a dedicated thread.
@@ -22,32 +22,32 @@ final class DNSClient: Sendable {
 
     private struct Inbox {
         var questions: [DNSQuery] = []
-        var isOver = false
+        var isStopped = false
     }
 
     /// An eventfd that wakes the thread; closed by the thread.
-    private let bell: CInt
-    private let arrivals = Mutex(Inbox())
+    private let wakeupDescriptor: CInt
+    private let inbox = Mutex(Inbox())
 
     /// Starts the thread, which lives until ``stop()``.
     init() {
-        let bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        precondition(bell >= 0, "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))")
-        self.bell = bell
+        let wakeupDescriptor = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
+        precondition(wakeupDescriptor >= 0, "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))")
+        self.wakeupDescriptor = wakeupDescriptor
         precondition(BlockingWorkThread.start { self.run() }, "cannot start the DNS client's thread")
     }
 
-    func ask(
+    func query(
         _ name: String,
         _ type: DNSRecordType,
         of settings: NameServerSettings,
-        isForLongAnswer: Bool = false
+        forcesTCP: Bool = false
     ) async -> DNSReply {
         await withCheckedContinuation { continuation in
-            let question = DNSQuery(name: name, type: type, settings: settings, isForLongAnswer: isForLongAnswer) {
+            let question = DNSQuery(name: name, type: type, settings: settings, forcesTCP: forcesTCP) {
                 continuation.resume(returning: $0)
             }
-            tell { $0.questions.append(question) }
+            updateAndWake { $0.questions.append(question) }
         }
     }
 
@@ -55,15 +55,15 @@ final class DNSClient: Sendable {
     ///
     /// No queries may follow.
     func stop() {
-        tell { $0.isOver = true }
+        updateAndWake { $0.isStopped = true }
     }
 
-    private func tell(_ change: (inout Inbox) -> Void) {
-        arrivals.withLock { arrivals in
-            change(&arrivals)
+    private func updateAndWake(_ change: (inout Inbox) -> Void) {
+        inbox.withLock { inbox in
+            change(&inbox)
             // Written while the lock is held, because the thread closes the descriptor after it has seen the end.
             var one: UInt64 = 1
-            _ = write(bell, &one, MemoryLayout<UInt64>.size)
+            _ = write(wakeupDescriptor, &one, MemoryLayout<UInt64>.size)
         }
     }
 
@@ -73,11 +73,11 @@ final class DNSClient: Sendable {
         var channels: [NameServerChannel] = []
         var waiting: [DNSQuery] = []
         while true {
-            let (new, isOver) = arrivals.withLock { arrivals in
-                defer { arrivals.questions = [] }
-                return (arrivals.questions, arrivals.isOver)
+            let (new, isStopped) = inbox.withLock { inbox in
+                defer { inbox.questions = [] }
+                return (inbox.questions, inbox.isStopped)
             }
-            if isOver { break }
+            if isStopped { break }
             waiting += new
             var sent = 0
             while sent < waiting.count, channels.reduce(0, { $0 + $1.count }) < Self.limit {
@@ -87,36 +87,36 @@ final class DNSClient: Sendable {
             waiting.removeFirst(sent)
             wait(for: channels)
         }
-        close(bell)
+        close(wakeupDescriptor)
     }
 
     /// Sends a query through the channel with its settings; outdated channels are closed once idle.
     private static func send(_ question: DNSQuery, by channels: inout [NameServerChannel]) {
-        let isForLongAnswers = question.isForLongAnswer
+        let forcesTCP = question.forcesTCP
         if let channel = channels.first(where: {
-            $0.isForLongAnswers == isForLongAnswers && $0.settings == question.settings
+            $0.forcesTCP == forcesTCP && $0.settings == question.settings
         }) {
-            return channel.ask(question)
+            return channel.query(question)
         }
         channels.removeAll { $0.count == 0 && $0.settings != question.settings }
-        guard let channel = NameServerChannel(question.settings, isForLongAnswers: isForLongAnswers) else {
-            return question.answer(.refusal)
+        guard let channel = NameServerChannel(question.settings, forcesTCP: forcesTCP) else {
+            return question.completion(.failure)
         }
         channels.append(channel)
-        channel.ask(question)
+        channel.query(question)
     }
 
     /// Waits for events or new queries, and lets the channels process them.
     private func wait(for channels: [NameServerChannel]) {
-        var waits = [pollfd(fd: bell, events: Int16(POLLIN), revents: 0)]
+        var waits = [pollfd(fd: wakeupDescriptor, events: Int16(POLLIN), revents: 0)]
         let ranges = channels.map { channel in
             let start = waits.count
-            waits += channel.waits
+            waits += channel.pollDescriptors
             return start..<waits.count
         }
-        _ = poll(&waits, nfds_t(waits.count), channels.compactMap(\.patience).min() ?? -1)
+        _ = poll(&waits, nfds_t(waits.count), channels.compactMap(\.nextTimeout).min() ?? -1)
         var rung: UInt64 = 0
-        if waits[0].revents != 0 { _ = read(bell, &rung, MemoryLayout<UInt64>.size) }
+        if waits[0].revents != 0 { _ = read(wakeupDescriptor, &rung, MemoryLayout<UInt64>.size) }
         for (channel, range) in zip(channels, ranges) { channel.advance(waits[range]) }
     }
 }

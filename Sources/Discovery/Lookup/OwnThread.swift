@@ -7,12 +7,12 @@ import Synchronization
 /// When its work is done it can be reused for a while: hundreds of files may be checked twice a second.
 final class BlockingWorkThread: Sendable {
     /// How long an idle thread waits for more work before it ends.
-    private static let patience = DispatchTimeInterval.seconds(2)
+    private static let idleTimeout = DispatchTimeInterval.seconds(2)
     /// The idle threads, the most recent at the end.
     private static let idle = Mutex<[BlockingWorkThread]>([])
 
-    private let bell = DispatchSemaphore(value: 0)
-    private let given = Mutex<(@Sendable () -> Void)?>(nil)
+    private let wakeup = DispatchSemaphore(value: 0)
+    private let pendingWork = Mutex<(@Sendable () -> Void)?>(nil)
 
     private init() {}
 
@@ -22,8 +22,8 @@ final class BlockingWorkThread: Sendable {
     static func start(_ work: @escaping @Sendable () -> Void) -> Bool {
         let known = idle.withLock { $0.popLast() }
         let thread = known ?? BlockingWorkThread()
-        thread.given.withLock { $0 = work }
-        thread.bell.signal()
+        thread.pendingWork.withLock { $0 = work }
+        thread.wakeup.signal()
         return known != nil || DetachedThread.start { thread.run() } == 0
     }
 
@@ -36,19 +36,19 @@ final class BlockingWorkThread: Sendable {
 
     /// Waits for the next work; nil when none has come for a while.
     private func next() -> (@Sendable () -> Void)? {
-        if bell.wait(timeout: .now() + Self.patience) == .timedOut {
+        if wakeup.wait(timeout: .now() + Self.idleTimeout) == .timedOut {
             let isForgotten = Self.idle.withLock { idle in
-                let place = idle.firstIndex { $0 === self }
-                if let place { idle.remove(at: place) }
-                return place != nil
+                let index = idle.firstIndex { $0 === self }
+                if let index { idle.remove(at: index) }
+                return index != nil
             }
             if isForgotten { return nil }
             // A caller has just taken it from the list, so its work is about to come.
-            bell.wait()
+            wakeup.wait()
         }
-        return given.withLock { given in
-            defer { given = nil }
-            return given
+        return pendingWork.withLock { pendingWork in
+            defer { pendingWork = nil }
+            return pendingWork
         }
     }
 }

@@ -13,7 +13,7 @@ struct DNSRecords: Sendable, Equatable {
     /// The number of records in the answer, including irrelevant ones.
     var count = 0
     /// Whether the answer did not fit into a datagram, so that records are missing.
-    var isCut = false
+    var isTruncated = false
     /// The shortest time to live among the records; for an answer without records, how long that is valid.
     var lifetime = Duration.zero
 
@@ -42,11 +42,11 @@ struct DNSRecords: Sendable, Equatable {
         }
         guard isRead, isWhole else { return nil }
         count = Int(parser._counts.1)
-        isCut = Self.isCut(message)
+        isTruncated = Self.isTruncated(message)
         if count == 0 {
             // RFC 2308, 5: how long an answer without records is valid follows from the zone's SOA record.
             _ = Self.read(&parser, ns_s_ns, count: parser._counts.2) { record in
-                if let lifetime = Self.emptyLifetime(record) { lifetimes.append(lifetime) }
+                if let lifetime = Self.negativeTTL(record) { lifetimes.append(lifetime) }
             }
         } else if !services.isEmpty {
             var known: [String: [ScopedAddress]] = [:]
@@ -62,7 +62,7 @@ struct DNSRecords: Sendable, Equatable {
     }
 
     /// Whether the TC bit is set in the message header (RFC 1035 section 4.1.1).
-    static func isCut(_ message: UnsafeBufferPointer<UInt8>) -> Bool { message.count > 2 && message[2] & 2 != 0 }
+    static func isTruncated(_ message: UnsafeBufferPointer<UInt8>) -> Bool { message.count > 2 && message[2] & 2 != 0 }
 
     /// Whether all records of a section could be read.
     private static func read(
@@ -118,7 +118,7 @@ struct DNSRecords: Sendable, Equatable {
         return ServiceRecord(target: target, port: numbers[2], priority: numbers[0], weight: numbers[1])
     }
 
-    private static func emptyLifetime(_ record: ns_rr) -> UInt32? {
+    private static func negativeTTL(_ record: ns_rr) -> UInt32? {
         let data = data(record)
         guard record.type == UInt16(ns_t_soa.rawValue), data.count > 20 else { return nil }
         return min(record.ttl, data.suffix(4).reduce(0) { $0 << 8 | UInt32($1) })

@@ -7,25 +7,25 @@ enum DNSReply: Sendable, Equatable {
     /// NXDOMAIN or NODATA, with the negative TTL.
     case none(lifetime: Duration)
     /// No server answered in time.
-    case silence
+    case timeout
     /// All servers refused, failed, or could not be reached.
-    case refusal
+    case failure
     /// The response was truncated and cannot be parsed.
-    case cut
+    case truncated
 
     /// The reply for the status and message that c-ares reports.
     init(status: CInt, message: UnsafeBufferPointer<UInt8>) {
         // In a truncated response, NODATA only means that no record fit.
-        let isCut = DNSRecords.isCut(message)
+        let isTruncated = DNSRecords.isTruncated(message)
         switch status {
-        case ARES_SUCCESS where isCut, ARES_ENODATA where isCut:
-            self = DNSRecords(message).map(Self.records) ?? .cut
-        case ARES_SUCCESS: self = DNSRecords(message).map(Self.records) ?? .refusal
+        case ARES_SUCCESS where isTruncated, ARES_ENODATA where isTruncated:
+            self = DNSRecords(message).map(Self.records) ?? .truncated
+        case ARES_SUCCESS: self = DNSRecords(message).map(Self.records) ?? .failure
         case ARES_ENODATA, ARES_ENOTFOUND: self = .none(lifetime: DNSRecords(message)?.lifetime ?? .zero)
         // The name became too long when a search domain was appended.
         case ARES_EBADNAME: self = .none(lifetime: .zero)
-        case ARES_ETIMEOUT: self = .silence
-        default: self = .refusal
+        case ARES_ETIMEOUT: self = .timeout
+        default: self = .failure
         }
     }
 
@@ -34,5 +34,5 @@ enum DNSReply: Sendable, Equatable {
     }
 
     /// Whether a server answered.
-    var isAnswer: Bool { self != .silence && self != .refusal && self != .cut }
+    var isAnswer: Bool { self != .timeout && self != .failure && self != .truncated }
 }

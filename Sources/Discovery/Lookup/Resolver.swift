@@ -9,13 +9,13 @@ import Synchronization
 /// mDNS, from systemd-machined or from a directory service.
 package final class Resolver: NameLookup {
     /// The timeout for the system's resolver; it continues in the background, and the next lookup uses its result.
-    private static let systemPatience = Duration.seconds(2)
+    private static let systemTimeout = Duration.seconds(2)
     /// The TTL for results that have none.
-    private static let unsaidLifetime = Duration.seconds(5)
+    private static let defaultTTL = Duration.seconds(5)
     /// Responses with at least this many records are requested again over TCP.
     ///
     /// Consul omits further records over UDP without setting the TC bit.
-    private static let longAnswer = 3
+    private static let tcpRetryThreshold = 3
 
     private let servers = DNSClient()
     private let system: SystemLookup
@@ -23,8 +23,8 @@ package final class Resolver: NameLookup {
     private let file: WatchedFile<NameServerSettings>
     private let settings: Mutex<Configuration.ResolverSettings>
     private let families = DualStackAddressCache()
-    private let longAnswers = LargeDNSResponses()
-    private let cutAnswers = TruncatedDNSResponses()
+    private let largeResponses = LargeDNSResponses()
+    private let truncatedResponses = TruncatedDNSResponses()
 
     /// Creates a resolver with these settings, and those of the system's files for all that they leave out.
     package convenience init(_ settings: Configuration.ResolverSettings) {
@@ -57,19 +57,19 @@ package final class Resolver: NameLookup {
 
     /// Finds the addresses of a host by any of the sources that the system uses.
     package func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
-        if let address = ScopedAddress(name) { return .found([address], lifetime: Self.unsaidLifetime) }
+        if let address = ScopedAddress(name) { return .found([address], lifetime: Self.defaultTTL) }
         // Use a zero TTL, because the file may change at any time and is cheap to reread.
         if let known = hosts.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
-        let answer = await search(name, for: "address", asking: askForAddresses) { $0.addresses.eachOnce }
-        if case .found = answer { return answer }
-        let known = await system.addresses(of: name, waitingFor: Self.systemPatience)
-        return known.isEmpty ? answer : .found(known.sorted(), lifetime: Self.unsaidLifetime)
+        let result = await search(name, for: "address", using: queryAddresses) { $0.addresses.sortedUnique }
+        if case .found = result { return result }
+        let known = await system.addresses(of: name, waitingFor: Self.systemTimeout)
+        return known.isEmpty ? result : .found(known.sorted(), lifetime: Self.defaultTTL)
     }
 
     /// Finds the SRV records of a name, which only DNS has.
     package func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
         await search(name, for: "SRV record with a host and a port") { name, settings in
-            await self.ask(name, .service, of: settings)
+            await self.query(name, .service, of: settings)
         } taking: {
             $0.services
         }
@@ -77,12 +77,12 @@ package final class Resolver: NameLookup {
 
     /// Finds the CNAME target of a fully qualified name, using DNS only.
     package func alias(of name: String) async -> String? {
-        let answer = await search("\(name).", for: "CNAME record") { name, settings in
-            await self.ask(name, .alias, of: settings)
+        let result = await search("\(name).", for: "CNAME record") { name, settings in
+            await self.query(name, .alias, of: settings)
         } taking: {
             [$0.alias].compactMap(\.self)
         }
-        guard case .found(let names, _) = answer else { return nil }
+        guard case .found(let names, _) = result else { return nil }
         // The name is untrusted and is written to logs.
         return names.first.flatMap { NameSyntax.isDomain($0) ? $0 : nil }
     }
@@ -109,7 +109,7 @@ extension Resolver {
     private func search<Value: Sendable & Equatable>(
         _ name: String,
         for what: String,
-        asking ask: (String, NameServerSettings) async -> DNSReply,
+        using ask: (String, NameServerSettings) async -> DNSReply,
         taking values: (DNSRecords) -> [Value]
     ) async -> DiscoveryResult<Value> {
         let settings = current
@@ -124,48 +124,48 @@ extension Resolver {
                 lifetimes.append(records.lifetime)
             case .none(let lifetime): lifetimes.append(lifetime)
             // The next name would only run into the same timeout.
-            case .silence: return .failed(reason: "no answer from \(servers)")
-            case .refusal, .cut: failure = "\(servers) cannot be reached, or failed"
+            case .timeout: return .failed(reason: "no answer from \(servers)")
+            case .failure, .truncated: failure = "\(servers) cannot be reached, or failed"
             }
         }
         if let failure { return .failed(reason: failure) }
-        let lifetime = lifetimes.filter { $0 > .zero }.min() ?? Self.unsaidLifetime
+        let lifetime = lifetimes.filter { $0 > .zero }.min() ?? Self.defaultTTL
         return .none(reason: "DNS has no \(what) for it", lifetime: lifetime)
     }
 
     /// Asks for IPv4 and IPv6 addresses at the same time.
-    private func askForAddresses(_ name: String, of settings: NameServerSettings) async -> DNSReply {
-        async let ipv4 = ask(name, .ipv4, of: settings)
-        async let ipv6 = ask(name, .ipv6, of: settings)
+    private func queryAddresses(_ name: String, of settings: NameServerSettings) async -> DNSReply {
+        async let ipv4 = query(name, .ipv4, of: settings)
+        async let ipv6 = query(name, .ipv6, of: settings)
         return families.join(await ipv4, await ipv6, for: name)
     }
 
-    private func ask(_ name: String, _ type: DNSRecordType, of settings: NameServerSettings) async -> DNSReply {
-        guard !settings.usesTCP else { return await servers.ask(name, type, of: settings) }
-        let wasLong = longAnswers.contains(name, type)
+    private func query(_ name: String, _ type: DNSRecordType, of settings: NameServerSettings) async -> DNSReply {
+        guard !settings.usesTCP else { return await servers.query(name, type, of: settings) }
+        let wasLong = largeResponses.contains(name, type)
         if wasLong {
-            let whole = await servers.ask(name, type, of: settings, isForLongAnswer: true)
-            longAnswers.note(name, type, isLong: Self.isLong(whole))
+            let whole = await servers.query(name, type, of: settings, forcesTCP: true)
+            largeResponses.record(name, type, isLong: Self.isLong(whole))
             if whole.isAnswer { return whole }
         }
-        let reply = await servers.ask(name, type, of: settings)
+        let reply = await servers.query(name, type, of: settings)
         if Self.isLong(reply), !wasLong {
-            let whole = await servers.ask(name, type, of: settings, isForLongAnswer: true)
-            longAnswers.note(name, type, isLong: Self.isLong(whole))
-            if whole.isAnswer { return cutAnswers.sum(whole, of: name, type) }
+            let whole = await servers.query(name, type, of: settings, forcesTCP: true)
+            largeResponses.record(name, type, isLong: Self.isLong(whole))
+            if whole.isAnswer { return truncatedResponses.merge(whole, of: name, type) }
         }
         // Some networks block TCP to name servers; then the answer over UDP is used.
-        return cutAnswers.sum(reply, of: name, type)
+        return truncatedResponses.merge(reply, of: name, type)
     }
 
     private static func isLong(_ reply: DNSReply) -> Bool {
-        reply == .cut || reply.records.map { $0.isCut || $0.count >= longAnswer } ?? false
+        reply == .truncated || reply.records.map { $0.isTruncated || $0.count >= tcpRetryThreshold } ?? false
     }
 }
 
 extension [ScopedAddress] {
     /// The addresses in order, without duplicates.
-    fileprivate var eachOnce: [ScopedAddress] {
+    fileprivate var sortedUnique: [ScopedAddress] {
         var last: ScopedAddress?
         return self.sorted().filter { address in
             defer { last = address }

@@ -9,7 +9,7 @@ final class SystemLookup: Sendable {
     /// The maximum number of names looked up at a time; others wait.
     private static let threadLimit = 16
     /// How long a result can stand in for a later lookup that times out.
-    private static let keptFor = Duration.seconds(60)
+    private static let retention = Duration.seconds(60)
 
     /// Finds addresses; it may block.
     typealias Search = @Sendable (_ name: String) -> [ScopedAddress]
@@ -60,7 +60,7 @@ final class SystemLookup: Sendable {
         let (continuation, found) = state.withLock { state in
             (state.waiters[name]?.removeValue(forKey: waiter), state.found[name])
         }
-        let isFresh = found.map { $0.time.duration(to: .now) < Self.keptFor } ?? false
+        let isFresh = found.map { $0.time.duration(to: .now) < Self.retention } ?? false
         continuation?.resume(returning: isFresh ? found?.addresses ?? [] : [])
     }
 
@@ -70,7 +70,7 @@ final class SystemLookup: Sendable {
         while let name = next() {
             let addresses = search(name)
             let waiters = state.withLock { state in
-                state.found = state.found.filter { $0.value.time.duration(to: .now) < Self.keptFor }
+                state.found = state.found.filter { $0.value.time.duration(to: .now) < Self.retention }
                 state.found[name] = addresses.isEmpty ? nil : (addresses, .now)
                 return state.waiters.removeValue(forKey: name) ?? [:]
             }

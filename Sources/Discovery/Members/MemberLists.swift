@@ -38,7 +38,7 @@ package struct PeerListQueries: Sendable {
 extension CachedList {
     /// The list with its present age; nil when there is none.
     func aged(at now: ContinuousClock.Instant) -> AgedList<Value>? {
-        guard let confirmed, !values.isEmpty else { return nil }
-        return AgedList(values: values, age: now - confirmed)
+        guard let confirmedAt, !values.isEmpty else { return nil }
+        return AgedList(values: values, age: now - confirmedAt)
     }
 }

@@ -20,7 +20,7 @@ struct PoolComposition: Sendable {
     private(set) var expansions: [Endpoint: HostExpansion] = [:]
 
     /// Whether the pool cannot have backends on Unix sockets; such ones can only come from lists and operators.
-    private let refusesUnixSockets: Bool
+    private let rejectsUnixSockets: Bool
     private var removed: Set<Endpoint> = []
     private var addresses: Set<Endpoint> = []
     private var names: Set<String> = []
@@ -39,11 +39,11 @@ struct PoolComposition: Sendable {
         _ pool: Pool,
         additions: [BackendAddition],
         lists: DiscoveredLists,
-        refusesUnixSockets: Bool,
+        rejectsUnixSockets: Bool,
         before: [Endpoint: HostExpansion] = [:],
         count: Int = 0
     ) {
-        self.refusesUnixSockets = refusesUnixSockets
+        self.rejectsUnixSockets = rejectsUnixSockets
         self.before = before
         backends.reserveCapacity(count)
         names.reserveCapacity(count)
@@ -51,7 +51,7 @@ struct PoolComposition: Sendable {
         removed = Set(additions.filter { $0.change == .removed }.map(\.address))
         for backend in pool.backends {
             var entry = PoolEntry(backend)
-            entry.isWritten = true
+            entry.isConfigured = true
             add(entry, lists)
         }
         for source in pool.sources {
@@ -68,15 +68,15 @@ struct PoolComposition: Sendable {
 
     private static func entries(of source: Pool.BackendSource, for pool: String, _ lists: DiscoveredLists) -> [PoolEntry] {
         switch source.kind {
-        case .services(let name):
-            let records = lists.services[name.lowercased()]?.held.values ?? []
+        case .srvRecords(let name):
+            let records = lists.services[name.lowercased()]?.cached.values ?? []
             return PoolEntry.entries(of: records, service: name, template: source.template)
         case .file(let path):
-            return (lists.files[path]?.held.values ?? []).map { PoolEntry($0.backend(source.template)) }
+            return (lists.files[path]?.cached.values ?? []).map { PoolEntry($0.backend(source.template)) }
         case .supplied(let name):
             return (lists.supplied[name] ?? []).map { PoolEntry($0.backend(source.template)) }
         case .url(let list):
-            let values = lists.remote[RemoteListKey(pool: pool, name: list.name)]?.held.values ?? []
+            let values = lists.remote[RemoteListKey(pool: pool, name: list.name)]?.cached.values ?? []
             return values.map { value in
                 var entry = PoolEntry(value.backend(source.template))
                 entry.isRemote = true
@@ -88,7 +88,7 @@ struct PoolComposition: Sendable {
     private mutating func add(_ entry: PoolEntry, _ lists: DiscoveredLists) {
         guard !removed.contains(entry.address) else { return }
         switch entry.backend.address {
-        case .unix where refusesUnixSockets:
+        case .unix where rejectsUnixSockets:
             omitted.append("\(entry.backend.name): the pool cannot use Unix sockets")
         case .unix where entry.isRemote:
             omitted.append("\(entry.backend.name): a list at a URL cannot name this host's Unix sockets")
@@ -103,12 +103,12 @@ struct PoolComposition: Sendable {
     }
 
     private mutating func addHost(_ host: String, port: Int, of entry: PoolEntry, _ lists: DiscoveredLists) {
-        var found = entry.known
+        var found = entry.knownAddresses
         if found.isEmpty {
             hosts.insert(host)
-            let held = lists.hosts[host]?.held
+            let held = lists.hosts[host]?.cached
             // The backend is added once the lookup completes.
-            guard held?.isKnown == true || entry.isWritten else {
+            guard held?.hasResult == true || entry.isConfigured else {
                 isPartial = true
                 return
             }
@@ -120,20 +120,20 @@ struct PoolComposition: Sendable {
             append(backend)
             return
         }
-        let (new, old) = (found.filter(\.isIPv6), found.filter { !$0.isIPv6 })
-        guard backend.addresses == .all, new.count > 1 || old.count > 1 else {
+        let (ipv6, ipv4) = (found.filter(\.isIPv6), found.filter { !$0.isIPv6 })
+        guard backend.addresses == .all, ipv6.count > 1 || ipv4.count > 1 else {
             add(backend, at: found.map { .ip($0.text, port: port) }, of: entry)
             return
         }
-        let place = Endpoint.host(host, port: port)
-        var used = old.isEmpty ? new : old
-        if !new.isEmpty, !old.isEmpty {
-            families.insert(place)
-            if lists.families[place]?.held.values == [.ipv6] { used = new }
+        let hostEndpoint = Endpoint.host(host, port: port)
+        var used = ipv4.isEmpty ? ipv6 : ipv4
+        if !ipv6.isEmpty, !ipv4.isEmpty {
+            families.insert(hostEndpoint)
+            if lists.families[hostEndpoint]?.cached.values == [.ipv6] { used = ipv6 }
         }
         backend.entry = entry.service ?? backend.name
-        let expansion = HostExpansion(of: backend, at: used, port: port, before: before[place])
-        expansions[place] = expansion
+        let expansion = HostExpansion(of: backend, at: used, port: port, before: before[hostEndpoint])
+        expansions[hostEndpoint] = expansion
         for backend in expansion.backends {
             let address = backend.resolved[0]
             if !removed.contains(address), addresses.insert(address).inserted { append(backend) }
@@ -153,7 +153,7 @@ struct PoolComposition: Sendable {
 
     private mutating func append(_ backend: Pool.Backend) {
         guard backends.count < Pool.backendLimit else {
-            if backends.count == Pool.backendLimit, omitted.last != Self.surplus { omitted.append(Self.surplus) }
+            if backends.count == Pool.backendLimit, omitted.last != Self.overLimitMessage { omitted.append(Self.overLimitMessage) }
             return
         }
         guard names.insert(backend.name).inserted else {
@@ -163,5 +163,5 @@ struct PoolComposition: Sendable {
         backends.append(backend)
     }
 
-    private static let surplus = "all beyond \(Pool.backendLimit) backends"
+    private static let overLimitMessage = "all beyond \(Pool.backendLimit) backends"
 }

@@ -44,8 +44,8 @@ struct DiscoveredLists: Sendable {
     }
 
     /// Whether a lookup has ended for each list that pools need.
-    var areKnown: Bool {
-        hosts.areKnown && services.areKnown && files.areKnown && remote.areKnown && families.areKnown
+    var allHaveResults: Bool {
+        hosts.allHaveResults && services.allHaveResults && files.allHaveResults && remote.allHaveResults && families.allHaveResults
     }
 }
 

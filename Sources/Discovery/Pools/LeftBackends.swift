@@ -5,8 +5,8 @@ extension Discovery {
     /// The given backends (names or addresses) that are no longer in the pool's lists.
     ///
     /// Empty while any list is uncertain.
-    package func leftOut(_ backends: Set<String>, of pool: String) -> Set<String> {
-        state.withLock { $0.leftOut(backends, of: pool) }
+    package func unlisted(_ backends: Set<String>, of pool: String) -> Set<String> {
+        state.withLock { $0.unlisted(backends, of: pool) }
     }
 
     /// Where a backend of a pool comes from, given by name or address.
@@ -19,23 +19,23 @@ package enum BackendOrigin: Sendable, Equatable {
     /// The backend is configured, and the pool uses no lists.
     case configuration
     /// The backend is configured or added by an operator, and the pool also uses lists.
-    case besideLists
+    case alongsideLists
     /// The backend was discovered from a file, a URL or DNS, and may disappear.
     case list
 }
 
 extension Discovery.StateMachine {
-    func leftOut(_ backends: Set<String>, of name: String) -> Set<String> {
-        guard let pool = configuredPool(name), lists.haveAnswered(for: name) else { return [] }
-        let present = (ownBackends(of: name) ?? []) + pool.backends
-        return backends.subtracting(present.flatMap(\.spellings))
+    func unlisted(_ backends: Set<String>, of name: String) -> Set<String> {
+        guard let pool = configuredPool(name), lists.lookupsSucceeded(for: name) else { return [] }
+        let present = (backendsWithoutOverrides(of: name) ?? []) + pool.backends
+        return backends.subtracting(present.flatMap(\.identifiers))
     }
 
     func origin(of backend: String, in name: String) -> BackendOrigin {
         guard let pool = configuredPool(name), lists.areNeeded(by: name) else { return .configuration }
-        let isWritten = pool.backends.contains { $0.spellings.contains(backend) }
-        let isListed = ownBackends(of: name)?.contains { $0.spellings.contains(backend) } ?? false
-        return isListed && !isWritten ? .list : .besideLists
+        let isConfigured = pool.backends.contains { $0.identifiers.contains(backend) }
+        let isListed = backendsWithoutOverrides(of: name)?.contains { $0.identifiers.contains(backend) } ?? false
+        return isListed && !isConfigured ? .list : .alongsideLists
     }
 }
 
@@ -46,24 +46,24 @@ extension DiscoveredLists {
     }
 
     /// Whether the pool uses lists and the last lookup of each succeeded.
-    func haveAnswered(for pool: String) -> Bool {
-        areNeeded(by: pool) && hosts.haveAnswered(for: pool) && services.haveAnswered(for: pool)
-            && files.haveAnswered(for: pool) && remote.haveAnswered(for: pool)
+    func lookupsSucceeded(for pool: String) -> Bool {
+        areNeeded(by: pool) && hosts.lookupsSucceeded(for: pool) && services.lookupsSucceeded(for: pool)
+            && files.lookupsSucceeded(for: pool) && remote.lookupsSucceeded(for: pool)
     }
 }
 
 extension WatchedLists {
-    fileprivate func haveAnswered(for pool: String) -> Bool {
+    fileprivate func lookupsSucceeded(for pool: String) -> Bool {
         keys(of: pool).allSatisfy { key in
-            guard let held = self[key]?.held, held.isKnown else { return false }
-            return held.trouble?.isAnswer ?? true
+            guard let held = self[key]?.cached, held.hasResult else { return false }
+            return held.problem?.isEmptyResult ?? true
         }
     }
 }
 
 extension Pool.Backend {
     /// All names and addresses by which an override can refer to the backend.
-    fileprivate var spellings: [String] {
+    fileprivate var identifiers: [String] {
         [name, address.canonical.text] + [entry].compactMap(\.self) + resolved.map(\.canonical.text)
     }
 }

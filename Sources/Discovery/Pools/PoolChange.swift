@@ -5,25 +5,25 @@ struct PoolChange: Sendable {
     /// The pool with its current backends.
     var pool: Pool
     /// The names of new backends.
-    var came: [String]
+    var added: [String]
     /// The names of removed backends.
-    var left: [String]
+    var removed: [String]
     /// The names of backends that have changed otherwise, such as in the address of their host.
-    var altered: [String]
+    var updated: [String]
 
     /// Compares a pool's current backends with its former ones.
     init(_ pool: Pool, before: [Pool.Backend]) {
         self.pool = pool
-        (came, altered) = ([], [])
+        (added, updated) = ([], [])
         var hasLeft = before.map { _ in true }
-        for (index, place) in pool.backends.indices(in: before).enumerated() {
-            guard let place else {
-                came.append(pool.backends[index].name)
+        for (index, oldIndex) in pool.backends.indices(in: before).enumerated() {
+            guard let oldIndex else {
+                added.append(pool.backends[index].name)
                 continue
             }
-            hasLeft[place] = false
-            if before[place] != pool.backends[index] { altered.append(pool.backends[index].name) }
+            hasLeft[oldIndex] = false
+            if before[oldIndex] != pool.backends[index] { updated.append(pool.backends[index].name) }
         }
-        left = before.indices.filter { hasLeft[$0] }.map { before[$0].name }
+        removed = before.indices.filter { hasLeft[$0] }.map { before[$0].name }
     }
 }

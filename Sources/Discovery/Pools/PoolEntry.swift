@@ -8,11 +8,11 @@ struct PoolEntry: Sendable {
     /// Its address in canonical form, which is the same for all notations.
     var address: Endpoint
     /// Whether the entry is in the configuration, in which case it is kept even if its host is unresolved.
-    var isWritten = false
+    var isConfigured = false
     /// Whether the entry came from a URL, in which case it must not name a local Unix socket.
     var isRemote = false
     /// The host's addresses, if the list included them.
-    var known: [ScopedAddress] = []
+    var knownAddresses: [ScopedAddress] = []
     /// The SRV name that produced the entry, if any.
     var service: String?
 
@@ -40,9 +40,9 @@ extension PoolEntry {
                 backend.address = .host(record.target, port: record.port)
                 backend.name = backend.address.text
                 backend.weight = weight
-                backend.backup = min(template.backup + tier, Pool.Backend.backupMax)
+                backend.backup = min(template.backup + tier, Pool.Backend.maxBackupLevel)
                 var entry = PoolEntry(backend)
-                entry.known = record.addresses
+                entry.knownAddresses = record.addresses
                 entry.service = service
                 entries.append(((record.target, record.port, tier), entry))
             }

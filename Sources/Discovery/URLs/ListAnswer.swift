@@ -5,7 +5,7 @@ package enum ListFetchResult: Sendable {
     /// An HTTP response with any status.
     ///
     /// Header names are lowercase.
-    case answer(status: Int, fields: [(name: String, value: String)], body: [UInt8])
+    case response(status: Int, headers: [(name: String, value: String)], body: [UInt8])
     case failed(reason: String)
 }
 
@@ -18,7 +18,7 @@ extension ListFetchResult {
     ///
     /// A list modified in the second of the fetch may change again within that second. Its `Last-Modified` would stay
     /// the same, as would nginx's `ETag`, which consists of time and length.
-    var version: (name: String, value: String)? {
+    var conditionalHeader: (name: String, value: String)? {
         let changed = self["last-modified"]
         if let changed, changed == self["date"] { return nil }
         if let tag = self["etag"] { return ("If-None-Match", tag) }
@@ -28,7 +28,7 @@ extension ListFetchResult {
 
     /// The first header with this lowercase name.
     subscript(name: String) -> String? {
-        guard case .answer(_, let fields, _) = self else { return nil }
-        return fields.first { $0.name == name }?.value
+        guard case .response(_, let headers, _) = self else { return nil }
+        return headers.first { $0.name == name }?.value
     }
 }

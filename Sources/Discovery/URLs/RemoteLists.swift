@@ -18,7 +18,7 @@ final class RemoteListFetcher: Sendable {
     /// The configuration may override `Accept`.
     ///
     /// Compression is disabled because the decompressed size cannot be bounded in advance.
-    private static let fields = [
+    private static let defaultHeaders = [
         (name: "Accept", value: "application/json, application/yaml;q=0.9, */*;q=0.5"),
         (name: "Accept-Encoding", value: "identity"),
     ]
@@ -48,29 +48,29 @@ final class RemoteListFetcher: Sendable {
             }
         }
         return known.withLock { known in
-            let changed = lists.filter { place, list in known[place].map { $0.list != list } ?? false }
+            let changed = lists.filter { listKey, list in known[listKey].map { $0.list != list } ?? false }
             known = known.filter { lists[$0.key] == $0.value.list }
-            for (place, list) in lists where known[place] == nil { known[place] = CacheEntry(list: list) }
+            for (listKey, list) in lists where known[listKey] == nil { known[listKey] = CacheEntry(list: list) }
             return Array(changed.keys)
         }
     }
 
     /// All lists that pools need.
-    var places: [RemoteListKey] { known.withLock { Array($0.keys) } }
+    var listKeys: [RemoteListKey] { known.withLock { Array($0.keys) } }
 
     /// Fetches a list.
     ///
     /// - Returns: The list or the error, and the maximum delay until the next request.
-    func look(at place: RemoteListKey) async -> (answer: DiscoveryResult<BackendListEntry>, interval: Duration) {
+    func refresh(at listKey: RemoteListKey) async -> (answer: DiscoveryResult<BackendListEntry>, interval: Duration) {
         var last = (answer: DiscoveryResult<BackendListEntry>.failed(reason: "no pool needs it"), interval: Duration.seconds(1))
-        while let before = known.withLock({ $0[place] }) {
-            let (answer, version) = await answer(to: before)
+        while let before = known.withLock({ $0[listKey] }) {
+            let (answer, version) = await download(to: before)
             last = (answer, before.list.interval)
             let isCurrent = known.withLock { known in
-                guard known[place]?.list == before.list else { return false }
+                guard known[listKey]?.list == before.list else { return false }
                 // After a failure the last version is still known.
                 if case .failed = answer { return true }
-                known[place] = CacheEntry(list: before.list, version: version, answer: answer)
+                known[listKey] = CacheEntry(list: before.list, version: version, answer: answer)
                 return true
             }
             // Otherwise a reload has changed how it is fetched, or it is not needed any more.
@@ -79,20 +79,20 @@ final class RemoteListFetcher: Sendable {
         return last
     }
 
-    private func answer(to known: CacheEntry) async -> (DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?) {
+    private func download(to known: CacheEntry) async -> (DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?) {
         let list = known.list
         let names = Set(list.headers.map { $0.name.lowercased() })
-        let own = Self.fields.filter { !names.contains($0.name.lowercased()) } + [known.version].compactMap(\.self)
+        let own = Self.defaultHeaders.filter { !names.contains($0.name.lowercased()) } + [known.version].compactMap(\.self)
         let response = await fetch(list, own + list.headers.map { ($0.name, $0.value) })
         func failed(_ reason: String) -> (DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?) {
             (.failed(reason: reason), nil)
         }
         switch response {
         case .failed(let reason): return failed(reason)
-        case .answer(304, _, _):
+        case .response(304, _, _):
             guard let answer = known.answer, known.version != nil else { return failed("returned status 304") }
             return (answer, known.version)
-        case .answer(200, _, let body):
+        case .response(200, _, let body):
             if let encoding = response["content-encoding"], encoding.lowercased() != "identity" {
                 return failed("is unexpectedly compressed; disable compression on the server")
             }
@@ -100,13 +100,13 @@ final class RemoteListFetcher: Sendable {
                 return failed("is an HTML page; use the URL of a backend list")
             }
             let answer = await BlockingWorkThread.value {
-                DiscoveryResult(list: body, named: list.name, sizeMax: list.sizeMax, lifetime: list.interval)
+                DiscoveryResult(list: body, named: list.name, sizeMax: list.maxSize, lifetime: list.interval)
             }
-            return answer.map { ($0, response.version) } ?? failed("cannot be read: the system has no more threads")
-        case .answer(301...308, _, _):
+            return answer.map { ($0, response.conditionalHeader) } ?? failed("cannot be read: the system has no more threads")
+        case .response(301...308, _, _):
             let isSecure = list.url.lowercased().hasPrefix("https:")
             return failed("redirects to an invalid\(isSecure ? " or non-HTTPS" : "") URL")
-        case .answer(let status, _, _): return failed("returned status \(status)")
+        case .response(let status, _, _): return failed("returned status \(status)")
         }
     }
 }

@@ -36,9 +36,9 @@ package struct BodyReader {
     /// Whether another parser might end the body elsewhere.
     ///
     /// If so, the connection must not be reused.
-    package private(set) var isLoose = false
+    package private(set) var isAmbiguous = false
     /// The framing error behind a `.failed` result.
-    package private(set) var fault: ChunkedError?
+    package private(set) var chunkError: ChunkedError?
 
     /// Creates a reader for a request body.
     package init(_ framing: RequestFraming) {
@@ -69,7 +69,7 @@ package struct BodyReader {
     package var announcedLength: UInt64? { if case .length(let length) = self.framing { length } else { nil } }
 
     /// Sets the rules for trailers; to be called before the body is read.
-    package mutating func follow(_ rules: TrailerRules) {
+    package mutating func setTrailerRules(_ rules: TrailerRules) {
         if case .chunked(var decoder) = self.framing {
             decoder.trailers = rules
             self.framing = .chunked(decoder)
@@ -91,21 +91,21 @@ package struct BodyReader {
             return .complete
         case .length(let left):
             let count = Int(min(left, UInt64(bytes.readableBytes)))
-            if count > 0, let piece = bytes.readSlice(length: count) { emit(piece) }
+            if count > 0, let slice = bytes.readSlice(length: count) { emit(slice) }
             self.payloadBytes &+= UInt64(count)
             let rest = left - UInt64(count)
             self.framing = rest == 0 ? .none : .length(rest)
             return rest == 0 ? .complete : .needsMore
         case .untilClose:
             let count = bytes.readableBytes
-            guard count > 0, let piece = bytes.readSlice(length: count) else { return .needsMore }
+            guard count > 0, let slice = bytes.readSlice(length: count) else { return .needsMore }
             self.payloadBytes &+= UInt64(count)
             if encoding == .chunked {
                 emit(Self.sizeLine(UInt64(count)))
-                emit(piece)
+                emit(slice)
                 emit(Self.lineEnd)
             } else {
-                emit(piece)
+                emit(slice)
             }
             return .needsMore
         case .chunked(var decoder):
@@ -117,7 +117,7 @@ package struct BodyReader {
                 emit: emit
             )
             self.framing = result == .complete ? .none : .chunked(decoder)
-            if decoder.isLoose { self.isLoose = true }
+            if decoder.usedLenientParsing { self.isAmbiguous = true }
             return result
         }
     }
@@ -152,10 +152,10 @@ package struct BodyReader {
         var position = 0
         let end = bytes.readableBytes
         func emitRun(upTo runEnd: Int) {
-            guard runEnd > runStart, let piece = bytes.getSlice(at: start + runStart, length: runEnd - runStart) else {
+            guard runEnd > runStart, let slice = bytes.getSlice(at: start + runStart, length: runEnd - runStart) else {
                 return
             }
-            emit(piece)
+            emit(slice)
         }
         while true {
             let event = bytes.withUnsafeReadableBytes { raw in
@@ -176,7 +176,7 @@ package struct BodyReader {
                 if !plain { emit(Self.sizeLine(size)) }
                 position += count
                 runStart = position
-            case .mended(let count, let line):
+            case .repaired(let count, let line):
                 emitRun(upTo: position)
                 if !plain { emit(ByteBuffer(bytes: line)) }
                 position += count
@@ -194,7 +194,7 @@ package struct BodyReader {
                 bytes.moveReaderIndex(to: start + position)
                 return .needsMore
             case .failed(let error):
-                self.fault = error
+                self.chunkError = error
                 emitRun(upTo: position)
                 bytes.moveReaderIndex(to: start + position)
                 return .failed

@@ -24,7 +24,7 @@ package struct BufferPool {
         return buffer
     }
 
-    package mutating func giveBack(_ buffer: consuming ByteBuffer) {
+    package mutating func recycle(_ buffer: consuming ByteBuffer) {
         guard self.spare.count < Self.spareMax, buffer.capacity <= Self.capacityMax else { return }
         self.spare.append(buffer)
     }

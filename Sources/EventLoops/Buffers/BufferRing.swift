@@ -13,24 +13,24 @@ package struct BufferRing {
     /// An entry is nil while its buffer is being filled.
     private var buffers: [ByteBuffer?] = [nil]
     /// The index of the buffer that was filled last.
-    private var place = 0
+    private var index = 0
 
     package init() {}
 
     /// Returns an empty buffer, which must be recycled once it is filled.
     package mutating func take() -> ByteBuffer {
-        if let buffer = self.takeFree(self.place) { return buffer }
+        if let buffer = self.takeFree(self.index) { return buffer }
         // The next buffer is the least recently filled.
-        let next = (self.place + 1) % self.buffers.count
+        let next = (self.index + 1) % self.buffers.count
         if let buffer = self.takeFree(next) {
-            self.place = next
+            self.index = next
             return buffer
         }
         if self.buffers[next] != nil, self.buffers.count < Self.countMax {
-            self.place += 1
-            self.buffers.insert(nil, at: self.place)
+            self.index += 1
+            self.buffers.insert(nil, at: self.index)
         } else {
-            self.place = next
+            self.index = next
         }
         return ByteBufferAllocator().buffer(capacity: BufferPool.initialCapacity)
     }
@@ -38,12 +38,12 @@ package struct BufferRing {
     /// Returns the last buffer taken to the ring.
     ///
     /// Its bytes may still be in use.
-    package mutating func giveBack(_ buffer: consuming ByteBuffer) {
-        self.buffers[self.place] = buffer.capacity <= BufferPool.capacityMax ? buffer : nil
+    package mutating func recycle(_ buffer: consuming ByteBuffer) {
+        self.buffers[self.index] = buffer.capacity <= BufferPool.capacityMax ? buffer : nil
     }
 
-    private mutating func takeFree(_ place: Int) -> ByteBuffer? {
-        guard self.buffers[place]?.modifyIfUniquelyOwned({ $0.clear() }) != nil else { return nil }
-        return self.buffers[place].take()
+    private mutating func takeFree(_ index: Int) -> ByteBuffer? {
+        guard self.buffers[index]?.modifyIfUniquelyOwned({ $0.clear() }) != nil else { return nil }
+        return self.buffers[index].take()
     }
 }

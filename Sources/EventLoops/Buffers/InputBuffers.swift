@@ -13,7 +13,7 @@ final class InputBuffers {
     /// Smaller reads are dominated by system call cost, and larger ones overflow the cache.
     static let size = 131_072
     /// Up to this size, received bytes are copied to a small buffer, so that keeping them does not occupy a large one.
-    private static let copiedMax = 4_096
+    private static let copyThreshold = 4_096
     /// The maximum number of retained large buffers that are tracked for reuse.
     private static let spareMax = 8
 
@@ -24,13 +24,13 @@ final class InputBuffers {
     /// Whether ``large`` may be referenced elsewhere.
     ///
     /// Also true before the first read.
-    private var isLargeLent: Bool = true
+    private var isLargeShared: Bool = true
     private var small: ByteBuffer
     private var spare: [ByteBuffer] = []
 
     init() {
         self.large = self.allocator.buffer(capacity: Self.size)
-        self.small = self.allocator.buffer(capacity: Self.copiedMax)
+        self.small = self.allocator.buffer(capacity: Self.copyThreshold)
     }
 
     /// The result of a read.
@@ -44,17 +44,17 @@ final class InputBuffers {
 
     /// Reads from a socket once.
     func receive(from socket: CInt) -> ReadResult {
-        if self.isLargeLent { self.renewLarge() }
+        if self.isLargeShared { self.renewLarge() }
         let count = recv(socket, self.largeMemory, Self.size, CInt(MSG_DONTWAIT))
         guard count > 0 else { return count == 0 ? .end : .failure(errno) }
-        guard count <= Self.copiedMax else {
-            self.isLargeLent = true
+        guard count <= Self.copyThreshold else {
+            self.isLargeShared = true
             self.large.moveWriterIndex(to: count)
             return .bytes(self.large)
         }
         let bytes = UnsafeRawBufferPointer(start: self.largeMemory, count: count)
         if self.small.modifyIfUniquelyOwned({ $0.moveWriterIndex(to: $0.setBytes(bytes, at: 0)) }) == nil {
-            self.small = self.allocator.buffer(capacity: Self.copiedMax)
+            self.small = self.allocator.buffer(capacity: Self.copyThreshold)
             self.small.writeBytes(bytes)
         }
         return .bytes(self.small)
@@ -64,7 +64,7 @@ final class InputBuffers {
     private func renewLarge() {
         if self.large.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
         self.largeMemory = self.large.withVeryUnsafeMutableBytes(\.baseAddress)
-        self.isLargeLent = false
+        self.isLargeShared = false
     }
 
     /// Replaces the large buffer while its contents are still referenced.

@@ -6,7 +6,7 @@ extension OpenFile {
     package func read(_ part: Range<Int>, into buffer: inout ByteBuffer) -> Bool {
         let written = buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: part.count) { memory in
             let memory = UnsafeMutableRawBufferPointer(rebasing: memory[..<part.count])
-            return self.read(from: part.lowerBound, into: memory, mayWait: true) == .bytes(part.count) ? part.count : 0
+            return self.read(from: part.lowerBound, into: memory, mayBlock: true) == .bytes(part.count) ? part.count : 0
         }
         return written == part.count
     }

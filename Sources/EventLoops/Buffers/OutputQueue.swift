@@ -4,10 +4,10 @@ package import NIOCore
 /// Bytes that were written to a connection and that the kernel has not accepted yet.
 package struct OutputQueue {
     /// The maximum number of buffers per system call.
-    private static let piecesMax = 32
+    private static let iovecsMax = 32
     /// Writes up to this size for a slow receiver are coalesced, since each would otherwise pin a whole receive buffer.
-    private static let gatheredMax = 1_024
-    private static let gatheredCapacity = 8_192
+    private static let coalesceThreshold = 1_024
+    private static let coalesceCapacity = 8_192
 
     /// The next buffer to send, usually the only one.
     ///
@@ -17,7 +17,7 @@ package struct OutputQueue {
     /// The index of the next buffer in ``others``.
     private var next = 0
     /// Whether the last buffer belongs to the queue, so that small writes can be appended to it.
-    private var isLastOwn = false
+    private var isLastCoalesced = false
     package private(set) var byteCount = 0
 
     package init() {}
@@ -35,14 +35,14 @@ package struct OutputQueue {
             self.first = bytes
             return
         }
-        guard isSlow, count <= Self.gatheredMax else {
+        guard isSlow, count <= Self.coalesceThreshold else {
             self.others.append(bytes)
-            self.isLastOwn = false
+            self.isLastCoalesced = false
             return
         }
-        if !self.isLastOwn || self.others[self.others.count - 1].writableBytes < count {
-            self.others.append(ByteBufferAllocator().buffer(capacity: Self.gatheredCapacity))
-            self.isLastOwn = true
+        if !self.isLastCoalesced || self.others[self.others.count - 1].writableBytes < count {
+            self.others.append(ByteBufferAllocator().buffer(capacity: Self.coalesceCapacity))
+            self.isLastCoalesced = true
         }
         self.others[self.others.count - 1].writeImmutableBuffer(bytes)
     }
@@ -52,7 +52,7 @@ package struct OutputQueue {
         /// The kernel accepted all bytes.
         case all
         /// The kernel's buffer has no room for the rest.
-        case part
+        case partial
         /// The call failed with this errno.
         case failure(CInt)
     }
@@ -65,29 +65,29 @@ package struct OutputQueue {
         let sent =
             self.next == self.others.count
             ? first.withUnsafeReadableBytes { Glibc.send(socket, $0.baseAddress, $0.count, flags) }
-            : self.sendSeveral(first, to: socket, flags: flags, offered: &offered)
+            : self.sendVectored(first, to: socket, flags: flags, offered: &offered)
         guard sent >= 0 else { return .failure(errno) }
         self.drop(sent)
-        return sent == offered ? .all : .part
+        return sent == offered ? .all : .partial
     }
 
-    private func sendSeveral(_ first: ByteBuffer, to socket: CInt, flags: CInt, offered: inout Int) -> Int {
-        let count = min(Self.piecesMax, 1 + self.others.count - self.next)
-        return withUnsafeTemporaryAllocation(of: iovec.self, capacity: count) { pieces in
+    private func sendVectored(_ first: ByteBuffer, to socket: CInt, flags: CInt, offered: inout Int) -> Int {
+        let count = min(Self.iovecsMax, 1 + self.others.count - self.next)
+        return withUnsafeTemporaryAllocation(of: iovec.self, capacity: count) { iovecs in
             offered = 0
             for index in 0..<count {
-                let piece = index == 0 ? first : self.others[self.next + index - 1]
+                let buffer = index == 0 ? first : self.others[self.next + index - 1]
                 // The pointer stays valid, because the queue keeps the memory.
-                offered += piece.readableBytes
-                piece.withUnsafeReadableBytes {
-                    pieces.initializeElement(
+                offered += buffer.readableBytes
+                buffer.withUnsafeReadableBytes {
+                    iovecs.initializeElement(
                         at: index,
                         to: iovec(iov_base: UnsafeMutableRawPointer(mutating: $0.baseAddress), iov_len: $0.count)
                     )
                 }
             }
             var message = msghdr()
-            message.msg_iov = pieces.baseAddress
+            message.msg_iov = iovecs.baseAddress
             message.msg_iovlen = count
             return sendmsg(socket, &message, flags)
         }
@@ -123,7 +123,7 @@ package struct OutputQueue {
             if self.next == self.others.count {
                 self.others.removeAll(keepingCapacity: self.others.capacity <= 16)
                 self.next = 0
-                self.isLastOwn = false
+                self.isLastCoalesced = false
             }
         }
         self.first?.moveReaderIndex(forwardBy: left)
@@ -133,7 +133,7 @@ package struct OutputQueue {
         self.first = nil
         self.others = []
         self.next = 0
-        self.isLastOwn = false
+        self.isLastCoalesced = false
         self.byteCount = 0
     }
 }

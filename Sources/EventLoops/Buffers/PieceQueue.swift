@@ -24,18 +24,18 @@ package struct TLSWriteQueue {
         }
         let left = self.buffers[self.index].readableBytes
         if left > Self.sizeMax { return self.buffers[self.index].readSlice(length: Self.sizeMax) }
-        var piece = self.take()
+        var chunk = self.take()
         // A head and a small body are sent together.
         while self.index < self.buffers.count,
-            piece.readableBytes + self.buffers[self.index].readableBytes <= Self.joinedMax
+            chunk.readableBytes + self.buffers[self.index].readableBytes <= Self.coalesceThreshold
         {
-            piece.writeImmutableBuffer(self.take())
+            chunk.writeImmutableBuffer(self.take())
         }
-        return piece
+        return chunk
     }
 
     /// Up to this size, copying is cheaper than a separate TLS record and system call.
-    private static let joinedMax = 16_384
+    private static let coalesceThreshold = 16_384
 
     mutating func removeAll() {
         self.buffers = []

@@ -31,102 +31,102 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     private let loop: SocketLoop
     private var context: ChannelHandlerContext?
     /// Unflushed bytes of a TLS connection, queued because NIOSSL keeps a buffer as large as the largest flush.
-    private var pieces: TLSWriteQueue?
+    private var tlsWrites: TLSWriteQueue?
     /// Nil until the TLS handshake has completed.
     private var tlsBuffers: TLSBufferReclaimer?
     private var hasUnflushed = false
     fileprivate(set) var failure: (any Error)?
-    private var isOver = false
+    private var isClosed = false
 
     /// The number of calls to earlier handlers in progress.
-    private var calls = 0
+    private var callDepth = 0
     /// Events deferred during reentrant calls.
-    private var untold: [Event] = []
+    private var pendingEvents: [Event] = []
 
     init(tls: TLSConnectionState?, on loop: SocketLoop) {
         self.tls = tls
         self.loop = loop
-        if tls != nil { self.pieces = TLSWriteQueue() }
+        if tls != nil { self.tlsWrites = TLSWriteQueue() }
     }
 
     // MARK: Delegate events
 
     /// Whether the delegate may be called now: no handler call is in progress and no event is pending.
-    private var isFree: Bool { self.calls == 0 && self.untold.isEmpty }
+    private var canDeliver: Bool { self.callDepth == 0 && self.pendingEvents.isEmpty }
 
-    private func tell(_ event: Event) {
-        if self.isFree { self.deliver(event) } else { self.tellLater(event) }
+    private func notify(_ event: Event) {
+        if self.canDeliver { self.deliver(event) } else { self.notifyLater(event) }
     }
 
-    private func tellLater(_ event: Event) {
-        self.untold.append(event)
-        self.loop.continueSoon(self)
+    private func notifyLater(_ event: Event) {
+        self.pendingEvents.append(event)
+        self.loop.resumeSoon(self)
     }
 
     private func deliver(_ event: Event) {
-        guard let user = self.user else { return }
+        guard let delegate = self.delegate else { return }
         switch event {
-        case .connected: user.connected()
-        case .secured(let agreed): user.secured(agreed)
-        case .received(let bytes): user.received(bytes)
-        case .inputEnded: user.inputEnded()
-        case .readEnded: user.readEnded()
-        case .becameWritable: user.becameWritable()
-        case .outputEnded: user.outputEnded()
-        case .other(let event): user.told(event)
+        case .connected: delegate.connected()
+        case .secured(let agreed): delegate.tlsEstablished(agreed)
+        case .received(let bytes): delegate.received(bytes)
+        case .inputEnded: delegate.inputEnded()
+        case .readEnded: delegate.readEnded()
+        case .becameWritable: delegate.becameWritable()
+        case .outputEnded: delegate.outputEnded()
+        case .other(let event): delegate.userEventTriggered(event)
         case .ended:
-            self.user = nil
-            user.connectionEnded(self.failure)
+            self.delegate = nil
+            delegate.connectionEnded(self.failure)
         }
     }
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
-        let untold = self.untold
-        self.untold = []
-        for event in untold { self.deliver(event) }
+        let pendingEvents = self.pendingEvents
+        self.pendingEvents = []
+        for event in pendingEvents { self.deliver(event) }
     }
 
     /// Calls the handlers before this one, which may call back.
-    private func call(_ body: (ChannelHandlerContext) -> Void) {
+    private func withPipeline(_ body: (ChannelHandlerContext) -> Void) {
         guard let context = self.context else { return }
-        self.calls += 1
+        self.callDepth += 1
         body(context)
-        self.calls -= 1
+        self.callDepth -= 1
     }
 
     // MARK: Connection operations
 
     override func send(_ bytes: ByteBuffer) {
-        guard self.pieces != nil, !self.hasUnflushed, 1...TLSWriteQueue.sizeMax ~= bytes.readableBytes else {
+        guard self.tlsWrites != nil, !self.hasUnflushed, 1...TLSWriteQueue.sizeMax ~= bytes.readableBytes else {
             super.send(bytes)
             return
         }
-        self.call { self.encrypt(bytes, in: $0) }
+        self.withPipeline { self.encrypt(bytes, in: $0) }
     }
 
-    private func encrypt(_ piece: ByteBuffer, in context: ChannelHandlerContext) {
+    private func encrypt(_ chunk: ByteBuffer, in context: ChannelHandlerContext) {
         self.tlsBuffers?.willEncrypt()
-        context.writeAndFlush(self.wrapOutboundOut(piece), promise: nil)
+        context.writeAndFlush(self.wrapOutboundOut(chunk), promise: nil)
     }
 
     override func enqueue(_ bytes: ByteBuffer) {
         self.hasUnflushed = true
-        if self.pieces != nil {
-            self.pieces?.append(bytes)
+        if self.tlsWrites != nil {
+            self.tlsWrites?.append(bytes)
         } else {
-            self.call { $0.write(self.wrapOutboundOut(bytes), promise: nil) }
+            self.withPipeline { $0.write(self.wrapOutboundOut(bytes), promise: nil) }
         }
     }
 
     override func flush() {
         guard self.hasUnflushed else { return }
         self.hasUnflushed = false
-        self.call { context in
-            guard self.pieces != nil else {
+        self.withPipeline { context in
+            guard self.tlsWrites != nil else {
                 context.flush()
                 return
             }
-            while let piece = self.pieces?.next() { self.encrypt(piece, in: context) }
+            while let chunk = self.tlsWrites?.next() { self.encrypt(chunk, in: context) }
         }
     }
 
@@ -137,21 +137,21 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     override var queuedBytes: Int { self.socket?.queuedBytes ?? 0 }
 
-    override var untakenBytes: Int { self.socket?.untakenBytes ?? 0 }
+    override var unacknowledgedBytes: Int { self.socket?.unacknowledgedBytes ?? 0 }
 
     override var isUnreachable: Bool { self.socket?.isUnreachable ?? false }
 
-    override func read() { self.call { $0.read() } }
+    override func read() { self.withPipeline { $0.read() } }
 
     override var mayHaveMore: Bool { self.socket?.mayHaveMore ?? false }
 
     override func endOutput() {
         self.flush()
-        self.call { context in
+        self.withPipeline { context in
             let written = context.eventLoop.makePromise(of: Void.self)
             written.futureResult.assumeIsolated().whenComplete { _ in
-                self.call { $0.close(mode: .output, promise: nil) }
-                self.tell(.outputEnded)
+                self.withPipeline { $0.close(mode: .output, promise: nil) }
+                self.notify(.outputEnded)
             }
             context.writeAndFlush(self.wrapOutboundOut(ByteBuffer()), promise: written)
         }
@@ -159,7 +159,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     override func closeWhenSent() {
         self.flush()
-        self.call { context in
+        self.withPipeline { context in
             let written = context.eventLoop.makePromise(of: Void.self)
             written.futureResult.assumeIsolated().whenComplete { _ in self.close() }
             context.writeAndFlush(self.wrapOutboundOut(ByteBuffer()), promise: written)
@@ -167,7 +167,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     }
 
     override func close(isOrderly: Bool) {
-        self.call { context in
+        self.withPipeline { context in
             if let tls = self.tls { tls.close(isOrderly: isOrderly) } else { context.close(promise: nil) }
         }
     }
@@ -177,8 +177,8 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.close(isOrderly: false)
     }
 
-    override var remotePlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.remoteAddress) }
-    override var localPlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.localAddress) }
+    override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.remoteAddress) }
+    override var localEndpoint: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.localAddress) }
 
     // MARK: Channel events
 
@@ -197,31 +197,31 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.ended()
     }
 
-    func channelActive(context: ChannelHandlerContext) { self.tell(.connected) }
+    func channelActive(context: ChannelHandlerContext) { self.notify(.connected) }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let bytes = self.unwrapInboundIn(data)
         self.tlsBuffers?.decrypted(bytes)
-        if self.isFree { self.user?.received(bytes) } else { self.tellLater(.received(bytes)) }
+        if self.canDeliver { self.delegate?.received(bytes) } else { self.notifyLater(.received(bytes)) }
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
-        if self.isFree { self.user?.readEnded() } else { self.tellLater(.readEnded) }
+        if self.canDeliver { self.delegate?.readEnded() } else { self.notifyLater(.readEnded) }
     }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
         self.isWritable = context.channel.isWritable
-        if self.isWritable { self.tell(.becameWritable) }
+        if self.isWritable { self.notify(.becameWritable) }
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if let event = event as? ChannelEvent {
-            if event == .inputClosed { self.tell(.inputEnded) }
+            if event == .inputClosed { self.notify(.inputEnded) }
         } else if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent {
             if let channel = context.channel as? SocketChannel { self.handshakeEnded(on: channel) }
-            self.tell(.secured(agreed))
+            self.notify(.secured(agreed))
         } else {
-            self.tell(.other(event))
+            self.notify(.other(event))
         }
     }
 
@@ -246,9 +246,9 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     /// Notifies the delegate once that the connection has closed.
     private func ended() {
-        guard !self.isOver else { return }
-        self.isOver = true
-        self.tell(.ended)
+        guard !self.isClosed else { return }
+        self.isClosed = true
+        self.notify(.ended)
     }
 }
 
@@ -256,7 +256,7 @@ extension Connection {
     /// Appends a connection to a fully configured pipeline.
     ///
     /// `tls` is nil for plaintext.
-    package static func behind(
+    package static func attach(
         _ pipeline: ChannelPipeline.SynchronousOperations,
         tls: TLSConnectionState?,
         on loop: SocketLoop

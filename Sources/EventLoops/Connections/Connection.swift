@@ -12,13 +12,13 @@ open class Connection: SocketSource {
     /// The receiver of events, or nil after the connection has ended.
     ///
     /// Connection and delegate retain each other until then.
-    package final var user: (any ConnectionDelegate)?
+    package final var delegate: (any ConnectionDelegate)?
     /// Whether to keep writing.
     ///
     /// Turns false above ``highWatermark`` queued bytes, and true again at half of that.
     package final var isWritable = true
     /// The number of queued bytes above which the connection becomes unwritable.
-    package final var queueMax: Int32 = 65_536
+    package final var highWatermark: Int32 = 65_536
     /// Whether the peer accepts no more data, so that writes are discarded.
     package final var isOutputBroken = false
 
@@ -49,11 +49,11 @@ open class Connection: SocketSource {
     }
 
     /// The maximum number of file bytes copied per call.
-    private static let copiedMax = 65_536
+    private static let fileCopyMax = 65_536
 
     /// Sends a prefix of a file's byte range, after all earlier writes.
     package func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
-        let count = min(part.count, Self.copiedMax)
+        let count = min(part.count, Self.fileCopyMax)
         var bytes = ByteBufferAllocator().buffer(capacity: count)
         guard file.read(part.prefix(count), into: &bytes) else { return .failed }
         self.send(bytes)
@@ -69,7 +69,7 @@ open class Connection: SocketSource {
     /// The queued bytes plus those that the peer has not acknowledged.
     ///
     /// It falls while the peer reads, however slowly.
-    open var untakenBytes: Int { preconditionFailure("abstract") }
+    open var unacknowledgedBytes: Int { preconditionFailure("abstract") }
 
     /// Whether the peer's host has acknowledged nothing for a while.
     ///
@@ -121,10 +121,10 @@ open class Connection: SocketSource {
     // MARK: Addresses
 
     /// The peer's address; nil for a Unix socket, or if the connection closed before the address was read.
-    package var remotePlace: ProxyProtocolHeader.AddressAndPort? { nil }
+    package var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? { nil }
 
     /// The local address of the connection; nil for a Unix socket.
-    package var localPlace: ProxyProtocolHeader.AddressAndPort? { nil }
+    package var localEndpoint: ProxyProtocolHeader.AddressAndPort? { nil }
 }
 
 /// Receives the events of a ``Connection``.
@@ -137,10 +137,10 @@ package protocol ConnectionDelegate: AnyObject {
     /// The TLS handshake has succeeded.
     ///
     /// `agreed` is the ALPN protocol, if any.
-    func secured(_ agreed: String?)
+    func tlsEstablished(_ agreed: String?)
 
     /// A layer between the socket and this connection has reported another event, such as a PROXY header.
-    func told(_ event: Any)
+    func userEventTriggered(_ event: Any)
 
     /// Bytes were received.
     ///
@@ -179,8 +179,8 @@ package protocol ConnectionDelegate: AnyObject {
 
 extension ConnectionDelegate {
     package func connected() {}
-    package func secured(_ agreed: String?) {}
-    package func told(_ event: Any) {}
+    package func tlsEstablished(_ agreed: String?) {}
+    package func userEventTriggered(_ event: Any) {}
     package func readEnded() {}
     package func outputAdvanced() {}
     package func becameWritable() {}

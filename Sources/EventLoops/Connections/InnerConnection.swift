@@ -8,8 +8,8 @@ package final class SubrequestConnection: Connection {
     private static let sizeMax = 1 << 20
 
     private let eventLoop: any EventLoop
-    private var answer = ByteBuffer()
-    private var isOver = false
+    private var response = ByteBuffer()
+    private var isClosed = false
     private var isTooLong = false
     /// Called with the whole response; nil when there is none.
     private let ended: (ByteBuffer?) -> Void
@@ -22,35 +22,35 @@ package final class SubrequestConnection: Connection {
         self.ended = ended
     }
 
-    private func end(isWhole: Bool) {
-        guard !self.isOver else { return }
-        self.isOver = true
-        let answer = isWhole && !self.isTooLong ? self.answer : nil
+    private func end(isComplete: Bool) {
+        guard !self.isClosed else { return }
+        self.isClosed = true
+        let response = isComplete && !self.isTooLong ? self.response : nil
         // The delegate must not be called reentrantly.
         self.eventLoop.assumeIsolated().execute {
-            let user = self.user
-            self.user = nil
-            user?.connectionEnded(nil)
-            self.ended(answer)
+            let delegate = self.delegate
+            self.delegate = nil
+            delegate?.connectionEnded(nil)
+            self.ended(response)
         }
     }
 
     package override func enqueue(_ bytes: ByteBuffer) {
-        guard self.answer.readableBytes + bytes.readableBytes <= Self.sizeMax else {
+        guard self.response.readableBytes + bytes.readableBytes <= Self.sizeMax else {
             self.isTooLong = true
             return
         }
-        self.answer.writeImmutableBuffer(bytes)
+        self.response.writeImmutableBuffer(bytes)
     }
 
     package override func flush() {}
     package override var needsFlush: Bool { false }
     package override var queuedBytes: Int { 0 }
-    package override var untakenBytes: Int { 0 }
+    package override var unacknowledgedBytes: Int { 0 }
     package override func read() {}
     package override var mayHaveMore: Bool { false }
-    package override func endOutput() { self.end(isWhole: true) }
-    package override func closeWhenSent() { self.end(isWhole: true) }
-    package override func close(isOrderly: Bool) { self.end(isWhole: isOrderly) }
-    package override func reset() { self.end(isWhole: false) }
+    package override func endOutput() { self.end(isComplete: true) }
+    package override func closeWhenSent() { self.end(isComplete: true) }
+    package override func close(isOrderly: Bool) { self.end(isComplete: isOrderly) }
+    package override func reset() { self.end(isComplete: false) }
 }

@@ -54,8 +54,8 @@ final class WriteBatcher {
     }
 
     /// Returns the bytes of a batched write.
-    func bytes(at place: BatchRange) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(rebasing: self.memory[Int(place.lowerBound)..<Int(place.upperBound)])
+    func bytes(at range: BatchRange) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(rebasing: self.memory[Int(range.lowerBound)..<Int(range.upperBound)])
     }
 
     /// Called after each event, so that slow ones such as TLS handshakes do not delay other responses for long.
@@ -69,8 +69,8 @@ final class WriteBatcher {
     private func sendAll() {
         guard !self.senders.isEmpty else { return }
         let senders = self.senders.take()
-        for sender in senders { sender.sendHeld() }
-        self.senders.giveBack(consume senders)
+        for sender in senders { sender.sendBatched() }
+        self.senders.recycle(consume senders)
         self.usedBytes = 0
         self.heldSince = nil
     }

@@ -9,28 +9,28 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
     package typealias OutboundOut = ByteBuffer
 
     private enum Header {
-        case ofClient(ByteBuffer)
-        case own(ProxyProtocolHeader.Version)
+        case client(ByteBuffer)
+        case local(ProxyProtocolHeader.Version)
     }
 
     private let header: Header
 
     /// Sends a header with a client's address.
     package init(_ header: ByteBuffer) {
-        self.header = .ofClient(header)
+        self.header = .client(header)
     }
 
     /// Sends the header for a connection that Apus originates, such as a health check.
-    package init(own version: ProxyProtocolHeader.Version) {
-        self.header = .own(version)
+    package init(local version: ProxyProtocolHeader.Version) {
+        self.header = .local(version)
     }
 
     /// Sends the header and removes the handler.
     package func channelActive(context: ChannelHandlerContext) {
         let bytes =
             switch self.header {
-            case .ofClient(let bytes): bytes
-            case .own(let version): Self.own(version, on: context.channel)
+            case .client(let bytes): bytes
+            case .local(let version): Self.localHeader(version, on: context.channel)
             }
         context.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil)
         context.fireChannelActive()
@@ -38,22 +38,22 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
     }
 
     /// Returns the PROXY header for a channel that Apus originates.
-    package static func own(_ version: ProxyProtocolHeader.Version, on channel: any Channel) -> ByteBuffer {
-        self.own(version, from: ProxyProtocolHeader.AddressAndPort(channel.localAddress), to: ProxyProtocolHeader.AddressAndPort(channel.remoteAddress))
+    package static func localHeader(_ version: ProxyProtocolHeader.Version, on channel: any Channel) -> ByteBuffer {
+        self.localHeader(version, from: ProxyProtocolHeader.AddressAndPort(channel.localAddress), to: ProxyProtocolHeader.AddressAndPort(channel.remoteAddress))
     }
 
     /// Returns the PROXY header for a connection that Apus originates.
-    package static func own(_ version: ProxyProtocolHeader.Version, on connection: Connection) -> ByteBuffer {
-        self.own(version, from: connection.localPlace, to: connection.remotePlace)
+    package static func localHeader(_ version: ProxyProtocolHeader.Version, on connection: Connection) -> ByteBuffer {
+        self.localHeader(version, from: connection.localEndpoint, to: connection.remoteEndpoint)
     }
 
-    private static func own(
+    private static func localHeader(
         _ version: ProxyProtocolHeader.Version,
         from source: ProxyProtocolHeader.AddressAndPort?,
         to target: ProxyProtocolHeader.AddressAndPort?
     ) -> ByteBuffer {
         var route: ProxyProtocolHeader.AddressPair?
         if let source, let target { route = ProxyProtocolHeader.AddressPair(source: source, destination: target) }
-        return ByteBuffer(bytes: ProxyProtocolHeader.local(version, own: route))
+        return ByteBuffer(bytes: ProxyProtocolHeader.local(version, addresses: route))
     }
 }

@@ -28,8 +28,8 @@ extension SocketChannel: Channel {
         func setOption<Option: ChannelOption>(_ option: Option, value: Option.Value) throws {
             switch (option, value) {
             case (is ChannelOptions.Types.AutoReadOption, let value as Bool):
-                let isNew = value && !self.channel.readsByItself
-                self.channel.readsByItself = value
+                let isNew = value && !self.channel.isAutoRead
+                self.channel.isAutoRead = value
                 if isNew, self.channel.isActive { self.channel.pipeline.syncOperations.read() }
             case (is ChannelOptions.Types.AllowRemoteHalfClosureOption, let value as Bool):
                 self.channel.allowsHalfClosure = value
@@ -40,7 +40,7 @@ extension SocketChannel: Channel {
         func getOption<Option: ChannelOption>(_ option: Option) throws -> Option.Value {
             let value: Any? =
                 switch option {
-                case is ChannelOptions.Types.AutoReadOption: self.channel.readsByItself
+                case is ChannelOptions.Types.AutoReadOption: self.channel.isAutoRead
                 case is ChannelOptions.Types.AllowRemoteHalfClosureOption: self.channel.allowsHalfClosure
                 case is ChannelOptions.Types.BufferedWritableBytesOption: self.channel.connection.queuedBytes
                 default: nil
@@ -92,8 +92,8 @@ extension SocketChannel: NIOTransportAccessibleChannelCore {
 
     func flush0() {
         self.connection.flush()
-        self.settle()
-        self.noteWritability()
+        self.completeWritePromises()
+        self.updateWritability()
     }
 
     func read0() { self.connection.read() }

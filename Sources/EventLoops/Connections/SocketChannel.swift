@@ -22,7 +22,7 @@ final class SocketChannel: @unchecked Sendable {
     var tlsBuffers: TLSBufferReclaimer?
 
     // Channel options.
-    var readsByItself = true
+    var isAutoRead = true
     var allowsHalfClosure = false
 
     // Input state.
@@ -42,7 +42,7 @@ final class SocketChannel: @unchecked Sendable {
     private init(_ connection: SocketConnection) {
         self.connection = connection
         self.closePromise = connection.loop.makePromise()
-        connection.user = self
+        connection.delegate = self
     }
 
     /// Wraps an accepted connection in a channel.
@@ -115,7 +115,7 @@ final class SocketChannel: @unchecked Sendable {
 
     private func readIfWanted() {
         guard self.isActive else { return }
-        if self.isDraining { self.connection.read() } else if self.readsByItself { self.pipeline.syncOperations.read() }
+        if self.isDraining { self.connection.read() } else if self.isAutoRead { self.pipeline.syncOperations.read() }
     }
 
     // MARK: Writing
@@ -133,11 +133,11 @@ final class SocketChannel: @unchecked Sendable {
         }
         self.tlsBuffers?.encrypted(bytes)
         self.connection.enqueue(bytes)
-        self.noteWritability()
+        self.updateWritability()
     }
 
     /// Completes the promises for bytes that the kernel has accepted.
-    func settle() {
+    func completeWritePromises() {
         guard self.promises != nil, self.connectPromise == nil else { return }
         // Reading `queuedBytes` sends any batched write, which may break the output.
         let taken = self.writtenCount - UInt64(self.connection.queuedBytes)
@@ -149,7 +149,7 @@ final class SocketChannel: @unchecked Sendable {
     }
 
     /// Informs the handlers when the channel's writability has changed.
-    func noteWritability() {
+    func updateWritability() {
         guard self.isWritable != self.connection.isWritable else { return }
         self.isWritable = self.connection.isWritable
         self.pipeline.syncOperations.fireChannelWritabilityChanged()
@@ -166,12 +166,12 @@ final class SocketChannel: @unchecked Sendable {
         self.isOutputClosing = true
         self.outputPromise = promise
         self.connection.endOutput()
-        self.settle()
+        self.completeWritePromises()
     }
 
     /// Closes the connection, and informs the handlers.
     func closeAll(error: any Error, promise: EventLoopPromise<Void>?) {
-        self.settle()
+        self.completeWritePromises()
         guard self.isOpen else {
             promise?.fail(ChannelError.alreadyClosed)
             return
@@ -224,12 +224,12 @@ extension SocketChannel: ConnectionDelegate {
         }
     }
 
-    func outputAdvanced() { self.settle() }
+    func outputAdvanced() { self.completeWritePromises() }
 
-    func becameWritable() { self.noteWritability() }
+    func becameWritable() { self.updateWritability() }
 
     func outputEnded() {
-        self.settle()
+        self.completeWritePromises()
         self.outputPromise.take()?.succeed(())
         self.pipeline.fireUserInboundEventTriggered(ChannelEvent.outputClosed)
     }
@@ -245,7 +245,7 @@ extension SocketChannel: ConnectionDelegate {
         if self.isOpen, let error { self.pipeline.syncOperations.fireErrorCaught(error) }
         if self.isOpen {
             if error == nil, !self.connection.isOutputBroken {
-                self.settle()
+                self.completeWritePromises()
                 self.outputPromise.take()?.succeed(())
             }
             self.close0(error: error ?? ChannelError.eof, mode: .all, promise: nil)

@@ -4,39 +4,39 @@ import NIOCore
 /// Socket reads, which happen on demand and in bounded batches so that other connections are not starved.
 extension SocketConnection {
     /// The maximum number of reads per event loop iteration, so that one fast connection does not delay others.
-    private static let readsPerTurn = 4
+    private static let readsPerIteration = 4
 
     struct InputState {
         /// Whether data or EOF may be available to read.
         var isReadable = false
         /// Whether the kernel has reported that EOF follows the received bytes.
-        var isEndNear = false
+        var isEOFPending = false
         /// Whether a read may return fewer bytes than have arrived: it stops at urgent bytes, before an error, and on a Unix
         /// socket at a passed descriptor.
-        var mayReadLess = false
+        var mayReadShort = false
         /// Whether the delegate has requested a read.
-        var isAwaited = false
+        var isReadPending = false
         /// Whether bytes are being delivered to the delegate.
         var isDelivering = false
         /// Whether the peer has finished sending.
-        var isOver = false
+        var isClosed = false
         /// Whether delayed ACKs are enabled for the first bytes, as after ``StreamSocket/connect(to:)``.
         var delaysAcknowledgement = false
 
         /// Updates the state from epoll events.
-        mutating func note(_ events: SocketEvents) {
-            if !events.isDisjoint(with: [.readable, .finished, .over, .failed]) { self.isReadable = true }
-            if !events.isDisjoint(with: [.urgent, .failed]) { self.mayReadLess = true }
-            if events.contains(.finished) { self.isEndNear = true }
+        mutating func apply(_ events: SocketEvents) {
+            if !events.isDisjoint(with: [.readable, .readClosed, .hangup, .failed]) { self.isReadable = true }
+            if !events.isDisjoint(with: [.urgent, .failed]) { self.mayReadShort = true }
+            if events.contains(.readClosed) { self.isEOFPending = true }
         }
     }
 
     /// Reads and delivers bytes while they are available and requested.
-    func readOn() {
+    func readAvailable() {
         var reads = 0
-        while self.input.isReadable, self.input.isAwaited, !self.input.isOver, self.socket >= 0 {
-            guard reads < Self.readsPerTurn else {
-                self.loop.continueNextTurn(self)
+        while self.input.isReadable, self.input.isReadPending, !self.input.isClosed, self.socket >= 0 {
+            guard reads < Self.readsPerIteration else {
+                self.loop.resumeNextIteration(self)
                 return
             }
             reads += 1
@@ -49,19 +49,19 @@ extension SocketConnection {
     private func readOnce() {
         switch self.loop.input.receive(from: self.socket) {
         case .bytes(let bytes):
-            self.input.isAwaited = false
+            self.input.isReadPending = false
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
-            let isAll = bytes.readableBytes < InputBuffers.size && !self.input.mayReadLess
+            let isAll = bytes.readableBytes < InputBuffers.size && !self.input.mayReadShort
             if isAll { self.input.isReadable = false }
-            if self.input.delaysAcknowledgement, !self.input.isEndNear {
+            if self.input.delaysAcknowledgement, !self.input.isEOFPending {
                 // A backend that writes head and body separately with Nagle's algorithm would stall for 40 ms.
                 self.input.delaysAcknowledgement = false
                 StreamSocket.delayAcknowledgements(of: self.socket, false)
             }
-            self.user?.received(bytes)
-            if isAll, self.input.isEndNear { self.inputEnded() }
+            self.delegate?.received(bytes)
+            if isAll, self.input.isEOFPending { self.inputEnded() }
         case .end:
-            self.input.isAwaited = false
+            self.input.isReadPending = false
             self.inputEnded()
         case .failure(EAGAIN):
             self.input.isReadable = false
@@ -71,15 +71,15 @@ extension SocketConnection {
         case .failure(let code):
             self.fail(code, "recv")
         }
-        if self.socket >= 0 { self.user?.readEnded() }
+        if self.socket >= 0 { self.delegate?.readEnded() }
     }
 
     private func inputEnded() {
-        guard !self.input.isOver, self.socket >= 0 else { return }
-        self.input.isOver = true
+        guard !self.input.isClosed, self.socket >= 0 else { return }
+        self.input.isClosed = true
         self.input.isReadable = false
         // After an error the input is incomplete, so its end is not reported as such.
-        if self.failure == nil { self.user?.inputEnded() }
-        if self.output.isOver { self.close() }
+        if self.failure == nil { self.delegate?.inputEnded() }
+        if self.output.isClosed { self.close() }
     }
 }

@@ -12,14 +12,14 @@ extension SocketConnection {
         /// The write in the loop's batch.
         ///
         /// The queue is empty while there is one.
-        var held: WriteBatcher.BatchRange = 0..<0
+        var batched: WriteBatcher.BatchRange = 0..<0
         /// Whether the socket is registered for EPOLLOUT.
-        var isRoomWatched = false
+        var watchesWritability = false
         /// Whether the kernel's buffer was full at the last attempt to send.
         var isFull = false
-        var ending = PendingClose.none
+        var pendingClose = PendingClose.none
         /// Whether nothing can be sent any more.
-        var isOver = false
+        var isClosed = false
         /// Whether the TCP handshake's final ACK is still waiting for data, as after ``StreamSocket/connect(to:)``.
         var owesAcknowledgement = false
         /// Whether the delegate is holding that ACK; see ``Connection/holdHandshake(_:)``.
@@ -36,13 +36,13 @@ extension SocketConnection {
     }
 
     /// Whether more may be written.
-    var takesOutput: Bool { self.socket >= 0 && !self.output.isOver && self.output.ending == .none }
+    var acceptsWrites: Bool { self.socket >= 0 && !self.output.isClosed && self.output.pendingClose == .none }
 
     /// Sends bytes without queueing them, if the kernel accepts all.
     func sendNow(_ bytes: ByteBuffer) {
         assert(self.loop.isOnThread)
-        self.sendHeld()
-        guard self.takesOutput, self.output.queue.isEmpty, !self.output.isFull, !self.isConnecting else {
+        self.sendBatched()
+        guard self.acceptsWrites, self.output.queue.isEmpty, !self.output.isFull, !self.isConnecting else {
             self.enqueue(bytes)
             self.flush()
             return
@@ -50,8 +50,8 @@ extension SocketConnection {
         guard bytes.readableBytes > 0 else { return }
         self.output.owesAcknowledgement = false
         bytes.withUnsafeReadableBytes { raw in
-            if let place = self.loop.outbox.hold(raw.count, of: self, fill: { $0.copyMemory(from: raw) }) {
-                self.output.held = place
+            if let range = self.loop.writeBatcher.hold(raw.count, of: self, fill: { $0.copyMemory(from: raw) }) {
+                self.output.batched = range
             } else if let sent = self.sendOnce(raw) {
                 var rest = bytes
                 rest.moveReaderIndex(forwardBy: sent)
@@ -62,13 +62,13 @@ extension SocketConnection {
 
     /// Sends this connection's batched write, if any.
     @inline(__always)
-    func sendHeld() {
-        if !self.output.held.isEmpty { self.sendFromOutbox() }
+    func sendBatched() {
+        if !self.output.batched.isEmpty { self.sendFromBatch() }
     }
 
-    private func sendFromOutbox() {
-        let raw = self.loop.outbox.bytes(at: self.output.held)
-        self.output.held = 0..<0
+    private func sendFromBatch() {
+        let raw = self.loop.writeBatcher.bytes(at: self.output.batched)
+        self.output.batched = 0..<0
         if let sent = self.sendOnce(raw) { self.queueRest(ByteBuffer(bytes: raw[sent...])) }
     }
 
@@ -87,19 +87,19 @@ extension SocketConnection {
 
     private func queueRest(_ rest: ByteBuffer) {
         self.output.queue.append(rest, isSlow: false)
-        self.waitForRoom()
+        self.awaitWritability()
     }
 
     /// Moves the queued bytes to the write batch and returns whether it accepted them.
-    func holdQueued() -> Bool {
-        guard self.output.ending == .none,
-            let place = self.loop.outbox.hold(
+    func batchQueued() -> Bool {
+        guard self.output.pendingClose == .none,
+            let range = self.loop.writeBatcher.hold(
                 self.output.queue.byteCount,
                 of: self,
                 fill: { self.output.queue.take(into: $0) }
             )
         else { return false }
-        self.output.held = place
+        self.output.batched = range
         self.output.owesAcknowledgement = false
         return true
     }
@@ -108,15 +108,15 @@ extension SocketConnection {
     func sendNow(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
         assert(self.loop.isOnThread)
         self.flush()
-        self.sendHeld()
-        guard self.takesOutput, !self.isConnecting else { return .full }
-        guard self.output.queue.isEmpty, !self.output.isFull else { return self.takeNoMore() }
+        self.sendBatched()
+        guard self.acceptsWrites, !self.isConnecting else { return .full }
+        guard self.output.queue.isEmpty, !self.output.isFull else { return self.applyBackpressure() }
         var offset = off_t(part.lowerBound)
         let sent = sendfile(self.socket, file.descriptor, &offset, part.count)
         guard sent < 0 else { return sent > 0 ? .sent(sent) : .failed }
         switch errno {
         case EINTR: return .sent(0)
-        case EAGAIN: return self.takeNoMore()
+        case EAGAIN: return self.applyBackpressure()
         case EIO, EINVAL, ENOMEM: return .failed
         case let code:
             self.outputBroke(code, "sendfile")
@@ -125,8 +125,8 @@ extension SocketConnection {
     }
 
     /// Marks the connection unwritable until the kernel reports free buffer space.
-    private func takeNoMore() -> SendFileResult {
-        self.waitForRoom()
+    private func applyBackpressure() -> SendFileResult {
+        self.awaitWritability()
         self.isWritable = false
         return .full
     }
@@ -134,13 +134,13 @@ extension SocketConnection {
     /// Sends queued bytes as far as the kernel accepts them.
     func sendQueued() {
         // MSG_MORE lets the last bytes share a segment with the FIN, which follows immediately.
-        let flags = self.output.ending == .none ? 0 : CInt(MSG_MORE)
+        let flags = self.output.pendingClose == .none ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
             self.output.owesAcknowledgement = false
             switch self.output.queue.send(to: self.socket, flags: flags) {
             case .all, .failure(EINTR): break
-            case .part, .failure(EAGAIN):
-                self.waitForRoom()
+            case .partial, .failure(EAGAIN):
+                self.awaitWritability()
                 return
             case .failure(let code):
                 self.outputBroke(code, "send")
@@ -150,49 +150,49 @@ extension SocketConnection {
     }
 
     /// Asks the kernel to report free buffer space; most connections never need that.
-    private func waitForRoom() {
+    private func awaitWritability() {
         self.output.isFull = true
-        self.lookAtQueue()
-        guard !self.output.isRoomWatched else { return }
-        self.output.isRoomWatched = true
-        if !self.loop.watchChanges(of: self.socket, for: self, withRoom: true, isKnown: true) {
+        self.checkHighWatermark()
+        guard !self.output.watchesWritability else { return }
+        self.output.watchesWritability = true
+        if !self.loop.watchEdgeTriggered(of: self.socket, for: self, writable: true, isRegistered: true) {
             self.fail(errno, "epoll_ctl")
         }
     }
 
     /// Marks the connection unwritable if too many bytes are queued.
-    func lookAtQueue() {
-        if self.output.queue.byteCount > Int(self.queueMax) { self.isWritable = false }
+    func checkHighWatermark() {
+        if self.output.queue.byteCount > Int(self.highWatermark) { self.isWritable = false }
     }
 
     /// The kernel's buffer has free space again.
-    func roomCame() {
+    func socketBecameWritable() {
         self.output.isFull = false
         let before = self.output.queue.byteCount
         if before > 0 { self.sendQueued() }
-        guard self.socket >= 0, !self.output.isOver else { return }
-        if self.output.queue.byteCount < before { self.user?.outputAdvanced() }
-        if !self.isWritable, self.output.queue.byteCount <= Int(self.queueMax / 2), self.socket >= 0 {
+        guard self.socket >= 0, !self.output.isClosed else { return }
+        if self.output.queue.byteCount < before { self.delegate?.outputAdvanced() }
+        if !self.isWritable, self.output.queue.byteCount <= Int(self.highWatermark / 2), self.socket >= 0 {
             self.isWritable = true
-            self.user?.becameWritable()
+            self.delegate?.becameWritable()
         }
         self.endIfSent()
     }
 
     /// Ends the output or closes the connection, if that was requested and all written bytes were sent.
     func endIfSent() {
-        guard self.output.queue.isEmpty, !self.isConnecting, !self.output.isOver, self.socket >= 0 else { return }
-        switch self.output.ending {
+        guard self.output.queue.isEmpty, !self.isConnecting, !self.output.isClosed, self.socket >= 0 else { return }
+        switch self.output.pendingClose {
         case .none: break
         case .all: self.close()
         case .output:
-            self.output.isOver = true
-            guard !self.input.isOver else {
+            self.output.isClosed = true
+            guard !self.input.isClosed else {
                 self.close()
                 return
             }
             shutdown(self.socket, CInt(SHUT_WR))
-            self.tellLater(.outputEnd)
+            self.notifyLater(.outputEnd)
         }
     }
 
@@ -202,19 +202,19 @@ extension SocketConnection {
     ///
     /// `code` is EPIPE if the peer had finished sending. After any other error, the input counts as truncated.
     func outputBroke(_ code: CInt, _ call: String) {
-        guard !self.input.isOver, self.output.ending != .all else {
+        guard !self.input.isClosed, self.output.pendingClose != .all else {
             self.fail(code, call)
             return
         }
         if code != EPIPE { self.failure = self.failure ?? IOError(errnoCode: code, reason: call) }
-        self.output.isOver = true
+        self.output.isClosed = true
         self.isOutputBroken = true
         self.output.queue.removeAll()
-        self.output.held = 0..<0
+        self.output.batched = 0..<0
         self.input.isReadable = true
-        self.input.mayReadLess = true
+        self.input.mayReadShort = true
         // The delegate must not wait for writability, which will never come.
-        self.tellLater(self.isWritable ? .outputBreak : [.outputBreak, .room])
+        self.notifyLater(self.isWritable ? .outputBreak : [.outputBreak, .writable])
         self.isWritable = true
     }
 }

@@ -20,12 +20,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// The destination port.
     ///
     /// 0 for accepted connections and Unix sockets.
-    private let target: UInt16
+    private let remotePort: UInt16
     var failure: (any Error)?
     private(set) var isConnecting = false
     /// Whether the kernel has reported an error, which a read returns only after the bytes that have arrived.
     private var hasError = false
-    var untold = PendingEvents()
+    var pendingEvents = PendingEvents()
     var input = InputState()
     var output = OutputState()
 
@@ -34,7 +34,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         let rawValue: UInt8
         static let outputEnd = PendingEvents(rawValue: 1)
         static let outputBreak = PendingEvents(rawValue: 2)
-        static let room = PendingEvents(rawValue: 4)
+        static let writable = PendingEvents(rawValue: 4)
     }
 
     /// Creates an accepted connection of a client, which owns the socket from then on.
@@ -43,11 +43,11 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package init(_ socket: CInt, of client: ProxyProtocolHeader.AddressAndPort?, on loop: SocketLoop, whenClosed: (() -> Void)? = nil) {
         self.socket = socket
         self.client = client
-        self.target = 0
+        self.remotePort = 0
         self.loop = loop
         self.whenClosed = whenClosed
         super.init()
-        self.input.mayReadLess = client == nil
+        self.input.mayReadShort = client == nil
     }
 
     /// Starts connecting to an address.
@@ -56,21 +56,21 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package init(to address: SocketAddress, on loop: SocketLoop) {
         self.socket = -1
         self.client = nil
-        self.target = UInt16(clamping: address.port ?? 0)
+        self.remotePort = UInt16(clamping: address.port ?? 0)
         self.loop = loop
         super.init()
         do throws(IOError) {
             self.socket = try StreamSocket.connect(to: address)
         } catch {
             self.failure = error
-            self.loop.keepForThisTurn(self)
+            self.loop.retainForIteration(self)
             return
         }
-        if case .unixDomainSocket = address { self.input.mayReadLess = true }
+        if case .unixDomainSocket = address { self.input.mayReadShort = true }
         self.isConnecting = true
         self.input.delaysAcknowledgement = true
         self.output.owesAcknowledgement = true
-        self.output.isRoomWatched = true
+        self.output.watchesWritability = true
         self.watch()
     }
 
@@ -83,7 +83,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package func serve(byHandlers configure: (any Channel) throws -> Void) { SocketChannel.serve(self, configure) }
 
     private func watch() {
-        if !self.loop.watchChanges(of: self.socket, for: self, withRoom: self.output.isRoomWatched) {
+        if !self.loop.watchEdgeTriggered(of: self.socket, for: self, writable: self.output.watchesWritability) {
             self.fail(errno, "epoll_ctl")
         }
     }
@@ -97,12 +97,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
             return false
         }
         guard events.contains(.writable) else { return false }
-        guard !StreamSocket.isItsOwnEnd(self.socket, at: self.target) else {
+        guard !StreamSocket.isSelfConnected(self.socket, at: self.remotePort) else {
             self.fail(ECONNREFUSED, "connect")
             return false
         }
         self.isConnecting = false
-        self.user?.connected()
+        self.delegate?.connected()
         return self.socket >= 0
     }
 
@@ -112,7 +112,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// of the loop iteration, since the client's first bytes may still arrive.
     private func endHandshake(mayWait: Bool) {
         guard self.output.owesAcknowledgement, !self.output.holdsHandshake, self.socket >= 0 else { return }
-        guard !mayWait else { return self.loop.continueSoon(self) }
+        guard !mayWait else { return self.loop.resumeSoon(self) }
         self.output.owesAcknowledgement = false
         StreamSocket.delayAcknowledgements(of: self.socket, false)
     }
@@ -126,56 +126,56 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.socket >= 0 else { return }
-        self.input.note(events)
+        self.input.apply(events)
         if events.contains(.failed) { self.hasError = true }
         let wasConnecting = self.isConnecting
         if wasConnecting, !self.isConnected(events) { return }
-        if events.contains(.writable) { self.roomCame() }
+        if events.contains(.writable) { self.socketBecameWritable() }
         self.endHandshake(mayWait: wasConnecting)
-        self.readOn()
-        if self.hasError, !self.input.isAwaited || self.input.isOver { self.findError() }
-        if !self.untold.isEmpty { self.tell() }
+        self.readAvailable()
+        if self.hasError, !self.input.isReadPending || self.input.isClosed { self.readSocketError() }
+        if !self.pendingEvents.isEmpty { self.deliverPendingEvents() }
     }
 
     /// Fetches the socket's error when no read is pending that would return it.
-    private func findError() {
+    private func readSocketError() {
         self.hasError = false
         guard self.socket >= 0, let code = StreamSocket.takeError(self.socket) else { return }
         self.outputBroke(code, "recv")
     }
 
-    private func tell() {
-        let untold = self.untold
-        self.untold = []
-        if untold.contains(.outputEnd), self.socket >= 0 { self.user?.outputEnded() }
-        if untold.contains(.room), self.socket >= 0 { self.user?.becameWritable() }
+    private func deliverPendingEvents() {
+        let pendingEvents = self.pendingEvents
+        self.pendingEvents = []
+        if pendingEvents.contains(.outputEnd), self.socket >= 0 { self.delegate?.outputEnded() }
+        if pendingEvents.contains(.writable), self.socket >= 0 { self.delegate?.becameWritable() }
         // A pending read reports the failure instead.
-        if untold.contains(.outputBreak), self.socket >= 0, !self.input.isAwaited { self.user?.outputBroke() }
+        if pendingEvents.contains(.outputBreak), self.socket >= 0, !self.input.isReadPending { self.delegate?.outputBroke() }
     }
 
     package override func loopEnded() { self.close() }
 
     /// Notifies the delegate after its current call has returned.
-    func tellLater(_ what: PendingEvents) {
+    func notifyLater(_ events: PendingEvents) {
         guard self.socket >= 0 else { return }
-        self.untold.insert(what)
-        self.loop.continueSoon(self)
+        self.pendingEvents.insert(events)
+        self.loop.resumeSoon(self)
     }
 
-    package override func turnEnded() {
+    package override func iterationEnded() {
         self.whenClosed.take()?()
-        let user = self.user
-        self.user = nil
-        user?.connectionEnded(self.failure)
+        let delegate = self.delegate
+        self.delegate = nil
+        delegate?.connectionEnded(self.failure)
     }
 
     // MARK: Reading and writing
 
     package override func read() {
         assert(self.loop.isOnThread)
-        guard !self.input.isAwaited, !self.input.isOver, self.socket >= 0 else { return }
-        self.input.isAwaited = true
-        if self.input.isReadable, !self.input.isDelivering { self.loop.continueSoon(self) }
+        guard !self.input.isReadPending, !self.input.isClosed, self.socket >= 0 else { return }
+        self.input.isReadPending = true
+        if self.input.isReadable, !self.input.isDelivering { self.loop.resumeSoon(self) }
     }
 
     package override var mayHaveMore: Bool { self.input.isReadable }
@@ -186,51 +186,51 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override func enqueue(_ bytes: ByteBuffer) {
         assert(self.loop.isOnThread)
-        self.sendHeld()
-        guard self.takesOutput else { return }
+        self.sendBatched()
+        guard self.acceptsWrites else { return }
         self.output.queue.append(bytes, isSlow: self.output.isFull)
-        if self.output.isFull { self.lookAtQueue() }
+        if self.output.isFull { self.checkHighWatermark() }
     }
 
     package override func flush() {
         assert(self.loop.isOnThread)
-        if self.needsFlush, !self.holdQueued() { self.sendQueued() }
+        if self.needsFlush, !self.batchQueued() { self.sendQueued() }
     }
 
     package override var needsFlush: Bool { !self.output.queue.isEmpty && !self.output.isFull && !self.isConnecting }
 
     package override var queuedBytes: Int {
-        self.sendHeld()
+        self.sendBatched()
         return self.output.queue.byteCount
     }
 
-    package override var untakenBytes: Int {
+    package override var unacknowledgedBytes: Int {
         self.queuedBytes + (self.socket >= 0 ? StreamSocket.unacknowledgedBytes(self.socket) : 0)
     }
 
-    package override var isUnreachable: Bool { self.socket >= 0 && StreamSocket.isUnanswered(self.socket) }
+    package override var isUnreachable: Bool { self.socket >= 0 && StreamSocket.isUnresponsive(self.socket) }
 
     // MARK: Closing
 
     package override func endOutput() {
         assert(self.loop.isOnThread)
-        self.sendHeld()
-        guard self.takesOutput else {
-            if self.output.isOver, !self.isOutputBroken { self.tellLater(.outputEnd) }
+        self.sendBatched()
+        guard self.acceptsWrites else {
+            if self.output.isClosed, !self.isOutputBroken { self.notifyLater(.outputEnd) }
             return
         }
-        self.output.ending = .output
+        self.output.pendingClose = .output
         self.flush()
         self.endIfSent()
     }
 
     package override func closeWhenSent() {
-        self.sendHeld()
-        guard !self.output.isOver else {
+        self.sendBatched()
+        guard !self.output.isClosed else {
             self.close()
             return
         }
-        self.output.ending = .all
+        self.output.pendingClose = .all
         self.flush()
         self.endIfSent()
     }
@@ -243,28 +243,28 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override func close(isOrderly: Bool) {
         assert(self.loop.isOnThread)
-        self.sendHeld()
+        self.sendBatched()
         guard self.socket >= 0 else { return }
         self.loop.close(self.socket)
         self.socket = -1
         self.output.queue.removeAll()
         // The delegate is notified at the end of this loop iteration, after the caller has returned.
-        self.loop.keepForThisTurn(self)
+        self.loop.retainForIteration(self)
     }
 
     package override func reset() {
-        self.sendHeld()
+        self.sendBatched()
         if self.socket >= 0 { StreamSocket.resetOnClose(self.socket) }
         self.close()
     }
 
     // MARK: Addresses
 
-    package override var remotePlace: ProxyProtocolHeader.AddressAndPort? {
+    package override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? {
         self.client ?? ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: self.socket))
     }
 
-    package override var localPlace: ProxyProtocolHeader.AddressAndPort? {
+    package override var localEndpoint: ProxyProtocolHeader.AddressAndPort? {
         ProxyProtocolHeader.AddressAndPort(ListeningSocket.boundAddress(of: self.socket))
     }
 }

@@ -22,7 +22,7 @@ final class TLSBufferReclaimer {
         var hasPages = true
 
         /// Keeps a reference to the buffer if it may have pages to release, and returns whether it did.
-        mutating func note(_ buffer: ByteBuffer) -> Bool {
+        mutating func track(_ buffer: ByteBuffer) -> Bool {
             guard buffer.writerIndex > (self.hasPages ? 0 : TLSBufferReclaimer.pageSize) else { return false }
             self.copy = buffer
             self.hasPages = true
@@ -32,7 +32,7 @@ final class TLSBufferReclaimer {
         /// Releases the whole pages after the first `kept` bytes.
         ///
         /// They read as zeros afterwards.
-        mutating func giveBack(keeping kept: Int) {
+        mutating func releasePages(keeping kept: Int) {
             self.copy.take()?.withVeryUnsafeBytes { bytes in
                 let (address, size) = (Int(bitPattern: bytes.baseAddress), TLSBufferReclaimer.pageSize)
                 let (start, end) = ((address + kept + size - 1) / size * size, (address + bytes.count) / size * size)
@@ -48,7 +48,7 @@ final class TLSBufferReclaimer {
     /// Whether a buffer was tracked since the last check.
     private var wasUsed = false
     /// The timer of the next idle check, if any.
-    private var alarm: UInt64?
+    private var timerID: UInt64?
 
     /// From now on, only NIOSSL may write to `socket`.
     init(of socket: SocketConnection) { self.socket = socket }
@@ -57,24 +57,24 @@ final class TLSBufferReclaimer {
     func willEncrypt() { self.output.copy = nil }
 
     /// Called with the buffer that NIOSSL wrote to the socket.
-    func encrypted(_ buffer: ByteBuffer) { if self.output.note(buffer) { self.checkLater() } }
+    func encrypted(_ buffer: ByteBuffer) { if self.output.track(buffer) { self.checkLater() } }
 
     /// Called before NIOSSL decrypts.
     func willDecrypt() { self.input.copy = nil }
 
     /// Called with the buffer that NIOSSL decrypted.
-    func decrypted(_ buffer: ByteBuffer) { if self.input.note(buffer) { self.checkLater() } }
+    func decrypted(_ buffer: ByteBuffer) { if self.input.track(buffer) { self.checkLater() } }
 
     /// Cancels the pending idle check.
-    func end() { if let alarm = self.alarm.take() { self.socket.loop.removeAlarm(alarm) } }
+    func end() { if let timerID = self.timerID.take() { self.socket.loop.cancelTimer(timerID) } }
 
     private func checkLater() {
         self.wasUsed = true
-        if self.alarm == nil { self.setAlarm() }
+        if self.timerID == nil { self.scheduleCheck() }
     }
 
-    private func setAlarm() {
-        self.alarm = self.socket.loop.setAlarm(at: NIODeadline.now().uptimeNanoseconds + Self.interval) { self.check() }
+    private func scheduleCheck() {
+        self.timerID = self.socket.loop.setTimer(at: NIODeadline.now().uptimeNanoseconds + Self.interval) { self.check() }
     }
 
     /// Releases the pages unless the connection was used since the last check or has queued output.
@@ -83,10 +83,10 @@ final class TLSBufferReclaimer {
         // The socket's queue has slices of the output buffer.
         guard !self.wasUsed, self.socket.queuedBytes == 0 else {
             self.wasUsed = false
-            return self.setAlarm()
+            return self.scheduleCheck()
         }
-        self.output.giveBack(keeping: 0)
+        self.output.releasePages(keeping: 0)
         // The last input, such as a partial request head, may still be referenced.
-        self.input.giveBack(keeping: self.input.copy?.writerIndex ?? 0)
+        self.input.releasePages(keeping: self.input.copy?.writerIndex ?? 0)
     }
 }

@@ -8,11 +8,11 @@ struct ScheduledTaskQueue {
     /// The heap entry of a task.
     private struct Entry {
         var deadline: NIODeadline
-        var number: UInt64
+        var id: UInt64
 
         /// Orders entries by deadline, then by insertion.
         func isBefore(_ other: Entry) -> Bool {
-            self.deadline == other.deadline ? self.number < other.number : self.deadline < other.deadline
+            self.deadline == other.deadline ? self.id < other.id : self.deadline < other.deadline
         }
     }
 
@@ -30,25 +30,25 @@ struct ScheduledTaskQueue {
     /// Adds a task.
     ///
     /// `id` must be higher than all earlier ones.
-    mutating func add(_ number: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
-        self.tasks[number] = task
-        self.heap.append(Entry(deadline: deadline, number: number))
-        self.rise(from: self.heap.count - 1)
+    mutating func add(_ id: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
+        self.tasks[id] = task
+        self.heap.append(Entry(deadline: deadline, id: id))
+        self.siftUp(from: self.heap.count - 1)
     }
 
     /// Cancels a task; does nothing when it is not in the queue.
-    mutating func remove(_ number: UInt64) {
-        guard self.tasks.removeValue(forKey: number) != nil else { return }
+    mutating func remove(_ id: UInt64) {
+        guard self.tasks.removeValue(forKey: id) != nil else { return }
         guard self.heap.count - self.tasks.count > max(Self.staleMax, self.heap.count / 2) else { return }
         let tasks = self.tasks
-        self.heap = self.heap.filter { tasks[$0.number] != nil }.sorted { $0.isBefore($1) }
+        self.heap = self.heap.filter { tasks[$0.id] != nil }.sorted { $0.isBefore($1) }
     }
 
     /// Removes and returns the next task that is due; nil when there is none.
     mutating func takeDue(now: NIODeadline) -> (() -> Void)? {
         while let first = self.heap.first, first.deadline <= now {
             self.dropFirst()
-            if let task = self.tasks.removeValue(forKey: first.number) { return task }
+            if let task = self.tasks.removeValue(forKey: first.id) { return task }
         }
         return nil
     }
@@ -57,10 +57,10 @@ struct ScheduledTaskQueue {
         let last = self.heap.removeLast()
         guard !self.heap.isEmpty else { return }
         self.heap[0] = last
-        self.sink()
+        self.siftDown()
     }
 
-    private mutating func rise(from start: Int) {
+    private mutating func siftUp(from start: Int) {
         var index = start
         while index > 0, self.heap[index].isBefore(self.heap[(index - 1) / 2]) {
             self.heap.swapAt(index, (index - 1) / 2)
@@ -68,7 +68,7 @@ struct ScheduledTaskQueue {
         }
     }
 
-    private mutating func sink() {
+    private mutating func siftDown() {
         var index = 0
         while true {
             let (left, right) = (2 * index + 1, 2 * index + 2)

@@ -13,7 +13,7 @@ extension SocketLoop: EventLoop {
     @discardableResult
     package func scheduleTask<T>(deadline: NIODeadline, _ task: @escaping @Sendable () throws -> T) -> Scheduled<T> {
         let promise = self.makePromise(of: T.self)
-        let number = self.nextAlarmNumber()
+        let number = self.nextTimerID()
         let ring: @Sendable () -> Void = {
             do {
                 promise.assumeIsolated().succeed(try task())
@@ -22,7 +22,7 @@ extension SocketLoop: EventLoop {
             }
         }
         self.onThread { self.perform(number, at: deadline, ring) }
-        return Scheduled(promise: promise) { self.onThread { self.removeAlarm(number) } }
+        return Scheduled(promise: promise) { self.onThread { self.cancelTimer(number) } }
     }
 
     /// Runs a task on the loop's thread after a delay.

@@ -16,9 +16,9 @@ package final class SocketLoop: @unchecked Sendable {
     /// The maximum number of socket events per iteration.
     private static let eventsMax = 256
     /// The epoll user data that identifies ``wakeupFD``.
-    private static let bellName = UInt64.max
+    private static let wakeupToken = UInt64.max
     /// The value of ``thread`` after the thread has ended.
-    private static let nobody = UInt.max
+    private static let noThread = UInt.max
 
     /// Tasks from other threads.
     private struct Mailbox {
@@ -27,68 +27,68 @@ package final class SocketLoop: @unchecked Sendable {
         var isClosed = false
     }
 
-    private let poller: CInt
+    private let epollFD: CInt
     /// An eventfd that wakes the thread when there are tasks.
-    private let bell: CInt
+    private let wakeupFD: CInt
     /// The pool with the loop's single thread.
     let threads = NIOThreadPool(numberOfThreads: 1)
     private let thread = Atomic<UInt>(0)
     private let mailbox = NIOLockedValueBox(Mailbox())
     /// Whether there may be tasks in the mailbox.
-    private let hasMail = Atomic(false)
-    private let alarmNumber = Atomic<UInt64>(0)
+    private let hasRemoteTasks = Atomic(false)
+    private let lastTimerID = Atomic<UInt64>(0)
 
     // The following properties are used by the loop's thread only.
 
     private let events = UnsafeMutablePointer<clinux_event>.allocate(capacity: SocketLoop.eventsMax)
     private var table = SocketSourceTable()
-    private var alarms = ScheduledTaskQueue()
+    private var scheduledTasks = ScheduledTaskQueue()
     /// Tasks that were added on the loop's own thread.
-    private var ownTasks = DoubleBufferedList<() -> Void>()
+    private var localTasks = DoubleBufferedList<() -> Void>()
     private var ended = DoubleBufferedList<SocketSource>()
     /// Sources that yielded with work left for the next iteration.
     private var unfinished = DoubleBufferedList<SocketSource>()
     /// Sources to resume after this iteration's events are handled.
-    private var recalled = DoubleBufferedList<SocketSource>()
-    private var isServingEvents = false
+    private var deferred = DoubleBufferedList<SocketSource>()
+    private var isHandlingEvents = false
     /// The receive buffers of all connections.
     let input = InputBuffers()
-    let outbox = WriteBatcher()
+    let writeBatcher = WriteBatcher()
     private var isEnding = false
     /// All input that arrived by this time has been read, so earlier timeouts cannot be caused by loop lag.
-    private var servedTime = NIODeadline.uptimeNanoseconds(0)
+    private var drainedUntil = NIODeadline.uptimeNanoseconds(0)
     /// The number of consecutive polls that filled the event array, and when the first began.
-    private var fullTurns = (count: 0, since: NIODeadline.uptimeNanoseconds(0))
+    private var fullPolls = (count: 0, since: NIODeadline.uptimeNanoseconds(0))
     /// The number of events in the current iteration.
     package private(set) var eventCount = 0
     /// Called after an iteration has read all ready sockets.
-    private let turnEnded: () -> Void
+    private let iterationEnded: () -> Void
     /// Whether the loop has no thread and is polled from another event loop.
-    private let isGuest: Bool
+    private let isEmbedded: Bool
 
-    private init(poller: CInt, bell: CInt, isGuest: Bool, turnEnded: @escaping () -> Void) {
-        self.poller = poller
-        self.bell = bell
-        self.isGuest = isGuest
-        self.turnEnded = turnEnded
+    private init(epollFD: CInt, wakeupFD: CInt, isEmbedded: Bool, iterationEnded: @escaping () -> Void) {
+        self.epollFD = epollFD
+        self.wakeupFD = wakeupFD
+        self.isEmbedded = isEmbedded
+        self.iterationEnded = iterationEnded
     }
 
     deinit {
         self.events.deallocate()
-        if self.isGuest { self.closeOwn() }
+        if self.isEmbedded { self.closeDescriptors() }
     }
 
-    private func closeOwn() {
-        Glibc.close(self.bell)
-        Glibc.close(self.poller)
+    private func closeDescriptors() {
+        Glibc.close(self.wakeupFD)
+        Glibc.close(self.epollFD)
     }
 
     /// Creates a loop whose thread runs until `shutdownGracefully`.
     ///
     /// `iterationEnded` is called on that thread after each iteration's socket events. Throws `SystemFailure` if no
     /// file descriptor is available.
-    package static func start(turnEnded: @escaping () -> Void = {}) throws -> SocketLoop {
-        let loop = try self.make(isGuest: false, turnEnded: turnEnded)
+    package static func start(iterationEnded: @escaping () -> Void = {}) throws -> SocketLoop {
+        let loop = try self.make(isEmbedded: false, iterationEnded: iterationEnded)
         loop.threads.start()
         loop.threads.submit { _ in loop.run() }
         return loop
@@ -98,24 +98,24 @@ package final class SocketLoop: @unchecked Sendable {
     ///
     /// It must be created, used and polled (``pollOnce()``) on that loop's thread. Throws `SystemFailure` if no file
     /// descriptor is available.
-    package static func guest() throws -> SocketLoop {
-        let loop = try self.make(isGuest: true) {}
+    package static func embedded() throws -> SocketLoop {
+        let loop = try self.make(isEmbedded: true) {}
         loop.thread.store(pthread_self(), ordering: .relaxed)
         return loop
     }
 
-    private static func make(isGuest: Bool, turnEnded: @escaping () -> Void) throws -> SocketLoop {
-        let poller = clinux_epoll_create(O_CLOEXEC)
-        guard poller >= 0 else { throw SystemFailure(call: "epoll_create1", errno: errno) }
-        let bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        guard bell >= 0 else {
+    private static func make(isEmbedded: Bool, iterationEnded: @escaping () -> Void) throws -> SocketLoop {
+        let epollFD = clinux_epoll_create(O_CLOEXEC)
+        guard epollFD >= 0 else { throw SystemFailure(call: "epoll_create1", errno: errno) }
+        let wakeupFD = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
+        guard wakeupFD >= 0 else {
             let failure = SystemFailure(call: "eventfd", errno: errno)
-            Glibc.close(poller)
+            Glibc.close(epollFD)
             throw failure
         }
-        var event = clinux_event(events: CLINUX_READABLE, data: Self.bellName)
-        _ = clinux_epoll_control(poller, CLINUX_WATCH, bell, &event)
-        return SocketLoop(poller: poller, bell: bell, isGuest: isGuest, turnEnded: turnEnded)
+        var event = clinux_event(events: CLINUX_READABLE, data: Self.wakeupToken)
+        _ = clinux_epoll_control(epollFD, CLINUX_WATCH, wakeupFD, &event)
+        return SocketLoop(epollFD: epollFD, wakeupFD: wakeupFD, isEmbedded: isEmbedded, iterationEnded: iterationEnded)
     }
 
     // MARK: Sockets, on the thread
@@ -127,20 +127,20 @@ package final class SocketLoop: @unchecked Sendable {
         assert(self.isOnThread)
         let events = isShared ? CLINUX_READABLE | CLINUX_EXCLUSIVE : CLINUX_READABLE
         var event = clinux_event(events: events, data: self.table.add(source, for: socket))
-        return clinux_epoll_control(self.poller, CLINUX_WATCH, socket, &event) == 0
+        return clinux_epoll_control(self.epollFD, CLINUX_WATCH, socket, &event) == 0
     }
 
     /// Registers a socket for edge-triggered events; returns false if the kernel is out of memory.
     ///
     /// The source must handle each event fully or remember it. `writable` adds EPOLLOUT. `isRegistered` modifies an
     /// existing registration.
-    func watchChanges(of socket: CInt, for source: SocketSource, withRoom: Bool, isKnown: Bool = false) -> Bool {
+    func watchEdgeTriggered(of socket: CInt, for source: SocketSource, writable: Bool, isRegistered: Bool = false) -> Bool {
         assert(self.isOnThread)
         var events = CLINUX_CHANGES | CLINUX_READABLE | CLINUX_FINISHED | CLINUX_URGENT
-        if withRoom { events |= CLINUX_WRITABLE }
+        if writable { events |= CLINUX_WRITABLE }
         var event = clinux_event(events: events, data: self.table.add(source, for: socket))
-        let operation = isKnown ? CLINUX_WATCH_OTHERWISE : CLINUX_WATCH
-        return clinux_epoll_control(self.poller, operation, socket, &event) == 0
+        let operation = isRegistered ? CLINUX_WATCH_OTHERWISE : CLINUX_WATCH
+        return clinux_epoll_control(self.epollFD, operation, socket, &event) == 0
     }
 
     /// Closes a socket; no further event of it is reported.
@@ -154,40 +154,40 @@ package final class SocketLoop: @unchecked Sendable {
         assert(self.isOnThread)
         self.table.remove(socket)
         var event = clinux_event(events: 0, data: 0)
-        _ = clinux_epoll_control(self.poller, CLINUX_UNWATCH, socket, &event)
+        _ = clinux_epoll_control(self.epollFD, CLINUX_UNWATCH, socket, &event)
     }
 
     /// Retains a closed source until the iteration ends, since pending events may refer to it, and then notifies it.
-    package func keepForThisTurn(_ source: SocketSource) {
+    package func retainForIteration(_ source: SocketSource) {
         assert(self.isOnThread)
         self.ended.append(source)
     }
 
     /// Resumes a source in the next iteration, after all sources with events.
-    func continueNextTurn(_ source: SocketSource) {
+    func resumeNextIteration(_ source: SocketSource) {
         assert(self.isOnThread)
-        guard !source.isUnfinished else { return }
-        source.isUnfinished = true
+        guard !source.isResumeScheduled else { return }
+        source.isResumeScheduled = true
         self.unfinished.append(source)
     }
 
     /// Resumes a source after this iteration's events, which saves a poll, or else in the next iteration.
-    package func continueSoon(_ source: SocketSource) {
+    package func resumeSoon(_ source: SocketSource) {
         assert(self.isOnThread)
-        guard self.isServingEvents else { return self.continueNextTurn(source) }
-        guard !source.isUnfinished else { return }
-        source.isUnfinished = true
-        self.recalled.append(source)
+        guard self.isHandlingEvents else { return self.resumeNextIteration(source) }
+        guard !source.isResumeScheduled else { return }
+        source.isResumeScheduled = true
+        self.deferred.append(source)
     }
 
     /// Notifies closed sources that the iteration has ended, including any that close as a result.
     ///
     /// Must not be called by a source.
-    package func endTurn() {
+    package func endIteration() {
         while !self.ended.isEmpty {
             let sources = self.ended.take()
-            for source in sources { source.turnEnded() }
-            self.ended.giveBack(sources)
+            for source in sources { source.iterationEnded() }
+            self.ended.recycle(sources)
         }
     }
 
@@ -196,22 +196,22 @@ package final class SocketLoop: @unchecked Sendable {
     /// Whether the caller is on the thread, or the thread has ended.
     var isOnThread: Bool {
         let thread = self.thread.load(ordering: .relaxed)
-        return thread == pthread_self() || thread == Self.nobody
+        return thread == pthread_self() || thread == Self.noThread
     }
 
     /// Runs a task on the loop's thread, soon.
     func perform(_ task: @escaping @Sendable () -> Void) {
         if self.thread.load(ordering: .relaxed) == pthread_self() {
-            self.ownTasks.append(task)
+            self.localTasks.append(task)
             return
         }
         let isTaken = self.mailbox.withLockedValue { mailbox in
             guard !mailbox.isClosed else { return false }
             mailbox.tasks.append(task)
             if mailbox.tasks.count == 1 {
-                self.hasMail.store(true, ordering: .releasing)
+                self.hasRemoteTasks.store(true, ordering: .releasing)
                 var one: UInt64 = 1
-                _ = write(self.bell, &one, MemoryLayout<UInt64>.size)
+                _ = write(self.wakeupFD, &one, MemoryLayout<UInt64>.size)
             }
             return true
         }
@@ -219,27 +219,27 @@ package final class SocketLoop: @unchecked Sendable {
         if !isTaken { task() }
     }
 
-    func nextAlarmNumber() -> UInt64 { self.alarmNumber.wrappingAdd(1, ordering: .relaxed).newValue }
+    func nextTimerID() -> UInt64 { self.lastTimerID.wrappingAdd(1, ordering: .relaxed).newValue }
 
     /// Schedules a task; to be called on the loop's thread.
     func perform(_ number: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
         assert(self.isOnThread)
-        self.alarms.add(number, at: deadline, task)
+        self.scheduledTasks.add(number, at: deadline, task)
     }
 
     /// Schedules a task at a monotonic time in nanoseconds, without a future.
     ///
     /// Returns the timer's ID.
-    package func setAlarm(at time: UInt64, _ task: @escaping () -> Void) -> UInt64 {
-        let number = self.nextAlarmNumber()
+    package func setTimer(at time: UInt64, _ task: @escaping () -> Void) -> UInt64 {
+        let number = self.nextTimerID()
         self.perform(number, at: .uptimeNanoseconds(time), task)
         return number
     }
 
     /// Cancels a scheduled task; to be called on the loop's thread.
-    package func removeAlarm(_ number: UInt64) {
+    package func cancelTimer(_ number: UInt64) {
         assert(self.isOnThread)
-        self.alarms.remove(number)
+        self.scheduledTasks.remove(number)
     }
 
     /// Ends the thread after it has run all tasks added so far.
@@ -249,95 +249,95 @@ package final class SocketLoop: @unchecked Sendable {
 
     private func run() {
         self.thread.store(pthread_self(), ordering: .relaxed)
-        while !self.isEnding { self.serveTurn(waits: true) }
+        while !self.isEnding { self.runIteration(waits: true) }
         for source in self.table.sources { source.loopEnded() }
         self.performTasks(isLast: true)
         self.table = SocketSourceTable()
         self.unfinished = DoubleBufferedList()
-        self.thread.store(Self.nobody, ordering: .relaxed)
-        self.closeOwn()
+        self.thread.store(Self.noThread, ordering: .relaxed)
+        self.closeDescriptors()
     }
 
     /// Runs one non-blocking iteration of an embedded loop and returns whether there were events.
     ///
     /// Must not be called by a source.
-    package func serve() -> Bool {
-        self.serveTurn(waits: false)
+    package func pollOnce() -> Bool {
+        self.runIteration(waits: false)
         return self.eventCount > 0
     }
 
     /// Runs one iteration.
     ///
     /// If `waits`, the thread sleeps until there is work.
-    private func serveTurn(waits: Bool) {
-        self.serveSockets(waits: waits)
+    private func runIteration(waits: Bool) {
+        self.handleSocketEvents(waits: waits)
         self.performTasks()
-        self.soundAlarms()
-        self.endTurn()
+        self.runDueTimers()
+        self.endIteration()
     }
 
-    private func serveSockets(waits: Bool) {
+    private func handleSocketEvents(waits: Bool) {
         let unfinished = self.unfinished.take()
-        defer { self.unfinished.giveBack(unfinished) }
-        for source in unfinished { source.isUnfinished = false }
+        defer { self.unfinished.recycle(unfinished) }
+        for source in unfinished { source.isResumeScheduled = false }
         let start = NIODeadline.now()
-        let isIdle = waits && unfinished.isEmpty && self.ownTasks.isEmpty
-        let patience = isIdle ? self.millisecondsToAlarm(from: start) : 0
-        let count = Int(clinux_epoll_wait(self.poller, self.events, CInt(Self.eventsMax), patience))
-        self.noteServed(count, since: start)
+        let isIdle = waits && unfinished.isEmpty && self.localTasks.isEmpty
+        let timeout = isIdle ? self.millisecondsToNextTimer(from: start) : 0
+        let count = Int(clinux_epoll_wait(self.epollFD, self.events, CInt(Self.eventsMax), timeout))
+        self.updateDrainedTime(count, since: start)
         self.eventCount = max(0, count)
         guard count > 0 || !unfinished.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds
-        self.isServingEvents = true
-        self.outbox.open()
+        self.isHandlingEvents = true
+        self.writeBatcher.open()
         for index in 0..<max(0, count) {
             let event = self.events[index]
-            if event.data != Self.bellName {
+            if event.data != Self.wakeupToken {
                 self.table.source(named: event.data)?.becameReady(SocketEvents(rawValue: event.events), now: now)
-                self.outbox.sendIfDue()
+                self.writeBatcher.sendIfDue()
             } else {
-                var rings: UInt64 = 0
-                _ = read(self.bell, &rings, MemoryLayout<UInt64>.size)
+                var wakeups: UInt64 = 0
+                _ = read(self.wakeupFD, &wakeups, MemoryLayout<UInt64>.size)
             }
         }
         self.resume(unfinished, now: now)
-        self.isServingEvents = false
-        self.serveRecalled(now: now)
-        self.outbox.close()
-        self.turnEnded()
+        self.isHandlingEvents = false
+        self.resumeDeferred(now: now)
+        self.writeBatcher.close()
+        self.iterationEnded()
     }
 
     /// Resumes sources, except those that have rescheduled themselves in the meantime.
     private func resume(_ sources: [SocketSource], now: UInt64) {
-        for source in sources where !source.isUnfinished {
+        for source in sources where !source.isResumeScheduled {
             source.becameReady([], now: now)
-            self.outbox.sendIfDue()
+            self.writeBatcher.sendIfDue()
         }
     }
 
     /// Resumes the sources deferred during event handling.
     ///
     /// Further deferrals wait for the next iteration.
-    private func serveRecalled(now: UInt64) {
-        guard !self.recalled.isEmpty else { return }
-        let recalled = self.recalled.take()
-        for source in recalled { source.isUnfinished = false }
-        self.resume(recalled, now: now)
-        self.recalled.giveBack(recalled)
+    private func resumeDeferred(now: UInt64) {
+        guard !self.deferred.isEmpty else { return }
+        let deferred = self.deferred.take()
+        for source in deferred { source.isResumeScheduled = false }
+        self.resume(deferred, now: now)
+        self.deferred.recycle(deferred)
     }
 
     /// Advances ``drainedUntil`` after a poll that returned `count` events.
     ///
     /// `count` is negative after a signal such as SIGCONT. Input that arrived during the stop is then still unread.
-    private func noteServed(_ count: Int, since start: NIODeadline) {
+    private func updateDrainedTime(_ count: Int, since start: NIODeadline) {
         guard count >= 0 else { return }
-        guard count == Self.eventsMax || self.fullTurns.count > 0 else { return self.servedTime = start }
-        if self.fullTurns.count == 0 { self.fullTurns.since = start }
-        self.fullTurns.count += 1
+        guard count == Self.eventsMax || self.fullPolls.count > 0 else { return self.drainedUntil = start }
+        if self.fullPolls.count == 0 { self.fullPolls.since = start }
+        self.fullPolls.count += 1
         // Epoll rotates through ready sockets, so timers fire late but are not starved under saturation.
-        guard count < Self.eventsMax || self.fullTurns.count * Self.eventsMax > self.table.size else { return }
-        self.servedTime = count < Self.eventsMax ? start : self.fullTurns.since
-        self.fullTurns.count = 0
+        guard count < Self.eventsMax || self.fullPolls.count * Self.eventsMax > self.table.size else { return }
+        self.drainedUntil = count < Self.eventsMax ? start : self.fullPolls.since
+        self.fullPolls.count = 0
     }
 
     /// The maximum rounds of tasks per iteration, so that tasks that keep adding tasks cannot starve sockets.
@@ -345,20 +345,20 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Runs the waiting tasks; when the loop ends, all of them and those that they add.
     private func performTasks(isLast: Bool = false) {
-        for task in self.takeMail(isLast: isLast) { task() }
+        for task in self.takeRemoteTasks(isLast: isLast) { task() }
         var rounds = 0
-        while !self.ownTasks.isEmpty || isLast && !self.ended.isEmpty, isLast || rounds < Self.taskRounds {
-            let tasks = self.ownTasks.take()
+        while !self.localTasks.isEmpty || isLast && !self.ended.isEmpty, isLast || rounds < Self.taskRounds {
+            let tasks = self.localTasks.take()
             for task in tasks { task() }
-            self.ownTasks.giveBack(tasks)
-            if isLast { self.endTurn() }
+            self.localTasks.recycle(tasks)
+            if isLast { self.endIteration() }
             rounds += 1
         }
     }
 
-    private func takeMail(isLast: Bool) -> [@Sendable () -> Void] {
+    private func takeRemoteTasks(isLast: Bool) -> [@Sendable () -> Void] {
         // The flag avoids the lock when no other thread has added a task.
-        guard self.hasMail.exchange(false, ordering: .acquiring) || isLast else { return [] }
+        guard self.hasRemoteTasks.exchange(false, ordering: .acquiring) || isLast else { return [] }
         return self.mailbox.withLockedValue { mailbox in
             mailbox.isClosed = isLast
             defer { mailbox.tasks = [] }
@@ -367,13 +367,13 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     /// Runs due timers only after earlier input has been read, so that a process stall causes no false timeouts.
-    private func soundAlarms() {
-        while let task = self.alarms.takeDue(now: self.servedTime) { task() }
+    private func runDueTimers() {
+        while let task = self.scheduledTasks.takeDue(now: self.drainedUntil) { task() }
     }
 
     /// The time until the next scheduled task, rounded up; -1 when there is none.
-    private func millisecondsToAlarm(from now: NIODeadline) -> CInt {
-        guard let next = self.alarms.next else { return -1 }
+    private func millisecondsToNextTimer(from now: NIODeadline) -> CInt {
+        guard let next = self.scheduledTasks.next else { return -1 }
         let left = (next - now).nanoseconds
         return left <= 0 ? 0 : CInt(clamping: (left + 999_999) / 1_000_000)
     }

@@ -5,7 +5,7 @@ import CLinux
 /// A base class, like its own base ``TimedObject``, so that each event costs only one virtual call.
 open class SocketSource: TimedObject {
     /// Whether the loop has scheduled the source to resume.
-    final var isUnfinished = false
+    final var isResumeScheduled = false
 
     /// Called on the loop's thread when the socket has events or the source is resumed.
     ///
@@ -16,7 +16,7 @@ open class SocketSource: TimedObject {
     open func loopEnded() {}
 
     /// Called at the end of the iteration in which the source was passed to ``SocketLoop/retainForIteration(_:)``.
-    open func turnEnded() {}
+    open func iterationEnded() {}
 }
 
 /// The kernel's events for a socket (epoll_ctl(2)).
@@ -34,8 +34,8 @@ public struct SocketEvents: OptionSet, Sendable {
     /// The kernel's buffer has free space for writing.
     static let writable = SocketEvents(rawValue: CLINUX_WRITABLE)
     /// The other end has finished sending; what it sent can still be read.
-    static let finished = SocketEvents(rawValue: CLINUX_FINISHED)
+    static let readClosed = SocketEvents(rawValue: CLINUX_FINISHED)
     /// Both directions are closed.
-    static let over = SocketEvents(rawValue: CLINUX_OVER)
+    static let hangup = SocketEvents(rawValue: CLINUX_OVER)
     package static let failed = SocketEvents(rawValue: CLINUX_FAILED)
 }

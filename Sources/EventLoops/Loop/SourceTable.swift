@@ -9,35 +9,35 @@ struct SocketSourceTable {
         var generation: UInt32 = 0
     }
 
-    private var places: [Slot] = []
+    private var slots: [Slot] = []
 
     /// Stores the source of a socket; returns the identifier, which is valid until the socket is removed.
     mutating func add(_ source: SocketSource, for socket: CInt) -> UInt64 {
         let index = Int(socket)
-        while self.places.count <= index { self.places.append(Slot()) }
-        if self.places[index].source !== source {
-            self.places[index].source = source
-            self.places[index].generation &+= 1
+        while self.slots.count <= index { self.slots.append(Slot()) }
+        if self.slots[index].source !== source {
+            self.slots[index].source = source
+            self.slots[index].generation &+= 1
         }
-        return UInt64(self.places[index].generation) << 32 | UInt64(index)
+        return UInt64(self.slots[index].generation) << 32 | UInt64(index)
     }
 
     mutating func remove(_ socket: CInt) {
         let index = Int(socket)
-        if self.places.indices.contains(index) { self.places[index].source = nil }
+        if self.slots.indices.contains(index) { self.slots[index].source = nil }
     }
 
     /// The source with an identifier; nil for an outdated one.
     func source(named name: UInt64) -> SocketSource? {
         let index = Int(name & 0xFFFF_FFFF)
-        guard self.places.indices.contains(index), UInt64(self.places[index].generation) == name >> 32 else {
+        guard self.slots.indices.contains(index), UInt64(self.slots[index].generation) == name >> 32 else {
             return nil
         }
-        return self.places[index].source
+        return self.slots[index].source
     }
 
     /// An upper bound on the number of sources.
-    var size: Int { self.places.count }
+    var size: Int { self.slots.count }
 
-    var sources: [SocketSource] { self.places.compactMap(\.source) }
+    var sources: [SocketSource] { self.slots.compactMap(\.source) }
 }

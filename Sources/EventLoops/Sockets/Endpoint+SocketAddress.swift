@@ -20,7 +20,7 @@ extension Endpoint {
     }
 
     /// The value of the HTTP `Host` header for this endpoint.
-    package var hostField: String {
+    package var hostHeader: String {
         if case .unix = self { "localhost" } else { self.text }
     }
 }

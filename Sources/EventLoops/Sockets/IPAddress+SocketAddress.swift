@@ -7,16 +7,16 @@ extension IPAddress {
     package init?(_ address: SocketAddress?) {
         guard let address else { return nil }
         // The address follows family, port and (IPv6) flow label.
-        let place: Range<Int>? =
+        let range: Range<Int>? =
             switch address {
             case .v4: 4..<8
             case .v6: 8..<24
             case .unixDomainSocket: nil
             }
-        guard let place else { return nil }
+        guard let range else { return nil }
         let found = address.withSockAddr { pointer, size in
             IPAddress(
-                bytes: UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(start: pointer, count: size)[place])
+                bytes: UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(start: pointer, count: size)[range])
             )
         }
         guard let found else { return nil }

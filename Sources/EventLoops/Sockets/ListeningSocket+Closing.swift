@@ -6,7 +6,7 @@ extension ListeningSocket {
     ///
     /// The kernel drops packets that begin a connection (SYN without ACK). Their clients repeat them after a second, and are then
     /// refused, or accepted by another socket that uses the port by then. The file of a Unix socket is removed.
-    package func keepOutNewConnections() {
+    package func blockNewConnections() {
         self.removeFile()
         /// The offset of the flags in a TCP header.
         let flags: UInt32 = 13

@@ -16,7 +16,7 @@ package struct ListeningSocket: Sendable {
     /// Whether the socket belongs to a systemd socket unit, so that other processes may accept from it too.
     package let isInherited: Bool
     /// Whether the host did not have the address when the socket was bound to it.
-    package var isAhead = false
+    package var isFreeBound = false
 
     /// Takes over an existing socket.
     package init(descriptor: CInt, localAddress: SocketAddress, unlinkPath: String?, isInherited: Bool = false) {
@@ -45,8 +45,8 @@ package struct ListeningSocket: Sendable {
 
     /// Sets TCP_NODELAY and SO_KEEPALIVE, which accepted connections inherit.
     private static func prepareConnections(of fd: CInt) {
-        StreamSocket.sendAtOnce(fd)
-        StreamSocket.noticeSilentEnd(fd)
+        StreamSocket.enableNoDelay(fd)
+        StreamSocket.enableKeepAlive(fd)
     }
 
     /// The listen backlog, capped by net.core.somaxconn (4,096 on Linux).
@@ -118,8 +118,8 @@ package struct ListeningSocket: Sendable {
         if isShared {
             try check(setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, size), "setsockopt(SO_REUSEPORT)")
         }
-        var isAhead = false
-        try check(Self.bind(fd, to: address, isAhead: &isAhead), "bind")
+        var isFreeBound = false
+        try check(Self.bind(fd, to: address, isFreeBound: &isFreeBound), "bind")
         try check(Glibc.listen(fd, Self.backlog), "listen")
         if isShared { setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &zero, size) }
         Self.prepareConnections(of: fd)
@@ -128,7 +128,7 @@ package struct ListeningSocket: Sendable {
             localAddress: Self.boundAddress(of: fd) ?? address,
             unlinkPath: unlinkPath
         )
-        socket.isAhead = isAhead
+        socket.isFreeBound = isFreeBound
         return socket
     }
 
@@ -136,7 +136,7 @@ package struct ListeningSocket: Sendable {
     /// floating IP.
     ///
     /// Returns bind's result and leaves `errno` set. `isFreeBound` becomes true if the retry was needed.
-    package static func bind(_ fd: CInt, to address: SocketAddress, isAhead: inout Bool) -> CInt {
+    package static func bind(_ fd: CInt, to address: SocketAddress, isFreeBound: inout Bool) -> CInt {
         func bind() -> CInt { address.withSockAddr { Glibc.bind(fd, $0, socklen_t($1)) } }
         guard bind() != 0 else { return 0 }
         guard Glibc.errno == EADDRNOTAVAIL else { return -1 }
@@ -144,7 +144,7 @@ package struct ListeningSocket: Sendable {
         // IP_FREEBIND applies to IPv6 sockets too.
         guard setsockopt(fd, CInt(IPPROTO_IP), IP_FREEBIND, &one, socklen_t(MemoryLayout<CInt>.size)) == 0, bind() == 0
         else { return -1 }
-        isAhead = true
+        isFreeBound = true
         return 0
     }
 
@@ -166,7 +166,7 @@ package struct ListeningSocket: Sendable {
     static func peerAddress(of fd: CInt) -> SocketAddress? { self.address { getpeername(fd, $0, &$1) } }
 
     private static func address(
-        told call: (UnsafeMutablePointer<sockaddr>, inout socklen_t) -> CInt
+        using call: (UnsafeMutablePointer<sockaddr>, inout socklen_t) -> CInt
     ) -> SocketAddress? {
         var storage = sockaddr_storage()
         var length = socklen_t(MemoryLayout<sockaddr_storage>.size)

@@ -27,7 +27,7 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     }
 
     /// Reads the address from a call such as getsockname(2); returns nil if the call fails.
-    init?(told call: (UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> CInt) {
+    init?(using call: (UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> CInt) {
         var length = socklen_t(Self.size)
         let result = withUnsafeMutableBytes(of: &self) { own in
             own.withMemoryRebound(to: sockaddr.self) { $0.baseAddress.map { call($0, &length) } }
@@ -68,7 +68,7 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     package var address: IPAddress? { self.withAddress { IPAddress(bytes: $0) } }
 
     /// The IP address and port; nil for a Unix socket's.
-    package var place: ProxyProtocolHeader.AddressAndPort? {
+    package var endpoint: ProxyProtocolHeader.AddressAndPort? {
         let family = withUnsafeBytes(of: self) { $0.load(as: sa_family_t.self) }
         guard family == sa_family_t(AF_INET) || family == sa_family_t(AF_INET6), let address = self.address else {
             return nil

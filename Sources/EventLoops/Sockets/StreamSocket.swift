@@ -13,8 +13,8 @@ package enum StreamSocket {
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let socket = Glibc.socket(CInt(address.protocol.rawValue), type, 0)
         guard socket >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
-        self.sendAtOnce(socket)
-        self.noticeSilentEnd(socket)
+        self.enableNoDelay(socket)
+        self.enableKeepAlive(socket)
         self.delayAcknowledgements(of: socket, true)
         guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) != 0, errno != EINPROGRESS else {
             return socket
@@ -26,11 +26,11 @@ package enum StreamSocket {
 
     /// Whether a TCP connection to this port is connected to itself: if no process listens on a port in the kernel's ephemeral
     /// range, the kernel may choose that very port as the local one.
-    static func isItsOwnEnd(_ socket: CInt, at port: UInt16) -> Bool {
-        guard port >= 1_024, let own = RawSocketAddress(told: { getsockname(socket, $0, $1) }), own.port == port else {
+    static func isSelfConnected(_ socket: CInt, at port: UInt16) -> Bool {
+        guard port >= 1_024, let own = RawSocketAddress(using: { getsockname(socket, $0, $1) }), own.port == port else {
             return false
         }
-        return own == RawSocketAddress(told: { getpeername(socket, $0, $1) })
+        return own == RawSocketAddress(using: { getpeername(socket, $0, $1) })
     }
 
     /// Accepts a connection from a listening socket; the new socket is non-blocking.
@@ -42,7 +42,7 @@ package enum StreamSocket {
         let connection = withUnsafeTemporaryAllocation(byteCount: RawSocketAddress.size, alignment: 8) { name in
             var length = UInt32(name.count)
             let connection = clinux_accept(socket, name.baseAddress, &length, flags)
-            if connection >= 0, let start = name.baseAddress { client = RawSocketAddress(start, count: Int(length)).place }
+            if connection >= 0, let start = name.baseAddress { client = RawSocketAddress(start, count: Int(length)).endpoint }
             return connection
         }
         guard connection < 0 else { return AcceptedSocket(socket: connection, client: client) }
@@ -53,30 +53,30 @@ package enum StreamSocket {
     /// Returns the length of a listening socket's accept queue, or nil for a Unix socket.
     package static func waitingConnections(in socket: CInt) -> Int? {
         // For a listening socket, Linux reports the length of the accept queue in this field.
-        self.state(of: socket).map { Int($0.tcpi_unacked) }
+        self.tcpInfo(of: socket).map { Int($0.tcpi_unacked) }
     }
 
     /// Whether sent segments are unacknowledged, and no acknowledgement of any kind has come for some seconds.
-    static func isUnanswered(_ socket: CInt) -> Bool {
-        self.state(of: socket).map { $0.tcpi_unacked > 0 && $0.tcpi_last_ack_recv > 5_000 } ?? false
+    static func isUnresponsive(_ socket: CInt) -> Bool {
+        self.tcpInfo(of: socket).map { $0.tcpi_unacked > 0 && $0.tcpi_last_ack_recv > 5_000 } ?? false
     }
 
     /// Returns TCP_INFO (tcp(7)), or nil for other kinds of socket.
-    private static func state(of socket: CInt) -> tcp_info? {
+    private static func tcpInfo(of socket: CInt) -> tcp_info? {
         var info = tcp_info()
         var length = socklen_t(MemoryLayout<tcp_info>.size)
         return getsockopt(socket, CInt(IPPROTO_TCP), TCP_INFO, &info, &length) == 0 ? info : nil
     }
 
     /// Enables TCP keep-alive, which checks after hours without data whether the other end still exists.
-    static func noticeSilentEnd(_ socket: CInt) {
+    static func enableKeepAlive(_ socket: CInt) {
         var one: CInt = 1
         _ = setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &one, socklen_t(MemoryLayout<CInt>.size))
     }
 
     /// Disables Nagle's algorithm; returns false for a Unix socket, which never delays writes.
     @discardableResult
-    static func sendAtOnce(_ socket: CInt) -> Bool {
+    static func enableNoDelay(_ socket: CInt) -> Bool {
         var one: CInt = 1
         return setsockopt(socket, CInt(IPPROTO_TCP), TCP_NODELAY, &one, socklen_t(MemoryLayout<CInt>.size)) == 0
     }
@@ -129,7 +129,7 @@ package struct AcceptedSocket: Sendable {
     }
 
     /// Whether the TCP connection was already reset, which leaves it without a peer address.
-    package var isGone: Bool { self.client == nil && ListeningSocket.boundAddress(of: self.socket) != nil }
+    package var wasReset: Bool { self.client == nil && ListeningSocket.boundAddress(of: self.socket) != nil }
 }
 
 extension IOError {

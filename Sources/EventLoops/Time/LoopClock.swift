@@ -3,14 +3,14 @@ import NIOCore
 /// An event loop's monotonic clock: the system clock or a manual one.
 package final class LoopClock {
     /// The time of a manual clock, or nil for the system clock.
-    var shown: UInt64?
+    var manualTime: UInt64?
 
     /// Creates a manual clock at the given time, or the system clock for nil.
-    package init(showing nanoseconds: UInt64? = nil) { self.shown = nanoseconds }
+    package init(manualTime nanoseconds: UInt64? = nil) { self.manualTime = nanoseconds }
 
     /// Nanoseconds since an arbitrary origin.
-    package var now: UInt64 { self.shown ?? NIODeadline.now().uptimeNanoseconds }
+    package var now: UInt64 { self.manualTime ?? NIODeadline.now().uptimeNanoseconds }
 
     /// Sets the time of a manual clock.
-    func move(to nanoseconds: UInt64) { self.shown = nanoseconds }
+    func move(to nanoseconds: UInt64) { self.manualTime = nanoseconds }
 }

@@ -14,7 +14,7 @@ package final class TimerWheel {
     /// comes.
     static let slotCount: UInt64 = 1_024
     /// The minimum nanoseconds between wake-ups, which leaves the event loop time for its sockets.
-    private static let breath: UInt64 = 1_000_000
+    private static let wakeUpGapMin: UInt64 = 1_000_000
 
     private let eventLoop: any EventLoop
     private let clock: LoopClock
@@ -22,7 +22,7 @@ package final class TimerWheel {
     /// One bit for each slot, set if it is not empty, so that the next wake-up is found without visiting the slots.
     private var occupied: [UInt64]
     /// The last tick whose slot was processed.
-    private var servedTick: UInt64
+    private var processedTick: UInt64
     /// The tick of the scheduled wake-up; `UInt64.max` when there is none.
     private var wakeTick: UInt64 = .max
     private var wakeUp: Scheduled<Void>?
@@ -33,7 +33,7 @@ package final class TimerWheel {
         self.clock = clock
         self.slots = Array(repeating: TimedObjectList(), count: Int(Self.slotCount))
         self.occupied = Array(repeating: 0, count: Int(Self.slotCount / 64))
-        self.servedTick = (now ?? clock.now) / Self.tickNanoseconds
+        self.processedTick = (now ?? clock.now) / Self.tickNanoseconds
     }
 
     /// Sets an object's only deadline, in place of the one it had.
@@ -76,13 +76,13 @@ package final class TimerWheel {
     /// Processes all slots up to `now`: calls objects whose deadline has passed, and moves the others to later slots.
     func advance(now: UInt64) {
         let nowTick = now / Self.tickNanoseconds
-        guard nowTick > self.servedTick else { return }
+        guard nowTick > self.processedTick else { return }
         // After a long stall, visit each slot once rather than once per tick.
-        var tick = max(self.servedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
+        var tick = max(self.processedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
         while tick <= nowTick {
             // Objects that are added while a slot is processed go into later slots, at most one revolution ahead. So they never
             // go into a slot that this pass still has to process with objects of another revolution.
-            self.servedTick = tick
+            self.processedTick = tick
             let slot = Int(tick % Self.slotCount)
             if self.isOccupied(slot) { self.serve(slot: slot, nowTick: nowTick, now: now) }
             tick &+= 1
@@ -111,8 +111,8 @@ package final class TimerWheel {
     private var servingSlot = -1
 
     private func link(_ object: TimedObject) {
-        let horizon = self.servedTick &+ Self.slotCount &- 1
-        let tick = max(min(object.deadlineTick, horizon), self.servedTick &+ 1)
+        let horizon = self.processedTick &+ Self.slotCount &- 1
+        let tick = max(min(object.deadlineTick, horizon), self.processedTick &+ 1)
         let slot = Int(tick % Self.slotCount)
         self.slots[slot].append(object, tick: tick)
         self.setOccupied(slot, true)
@@ -121,7 +121,7 @@ package final class TimerWheel {
     private func unlink(_ object: TimedObject) {
         guard object.linkedTick != .max else { return }
         let slot = Int(object.linkedTick % Self.slotCount)
-        if slot == self.servingSlot, object.linkedTick <= self.servedTick {
+        if slot == self.servingSlot, object.linkedTick <= self.processedTick {
             self.serving.remove(object)
         } else {
             self.slots[slot].remove(object)
@@ -156,14 +156,14 @@ package final class TimerWheel {
         self.wakeTick = .max
         // The event loop polls sockets only when no task is due, so back-to-back wake-ups would starve them.
         if let next = self.nextOccupiedTick() {
-            self.scheduleWakeUp(at: next, notBefore: self.clock.now &+ Self.breath)
+            self.scheduleWakeUp(at: next, notBefore: self.clock.now &+ Self.wakeUpGapMin)
         }
     }
 
     /// The first tick after the last processed one whose slot is not empty.
     private func nextOccupiedTick() -> UInt64? {
-        var tick = self.servedTick &+ 1
-        let end = self.servedTick &+ Self.slotCount
+        var tick = self.processedTick &+ 1
+        let end = self.processedTick &+ Self.slotCount
         while tick <= end {
             let slot = Int(tick % Self.slotCount)
             let word = self.occupied[slot >> 6] >> UInt64(slot & 63)

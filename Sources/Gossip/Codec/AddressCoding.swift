@@ -8,9 +8,9 @@ extension PayloadWriter {
 
     /// Appends the number of addresses, followed by the addresses.
     mutating func addresses(_ addresses: [PeerAddress]) {
-        let told = addresses.prefix(MemberRecord.othersMax)
-        byte(UInt8(told.count))
-        for item in told { address(item) }
+        let advertised = addresses.prefix(MemberRecord.alternateAddressesMax)
+        byte(UInt8(advertised.count))
+        for item in advertised { address(item) }
     }
 }
 
@@ -29,7 +29,7 @@ extension PayloadReader {
         var addresses: [PeerAddress] = []
         for _ in 0..<count {
             guard let next = address() else { return nil }
-            if addresses.count < MemberRecord.othersMax { addresses.append(next) }
+            if addresses.count < MemberRecord.alternateAddressesMax { addresses.append(next) }
         }
         return addresses
     }

@@ -12,17 +12,17 @@ extension PayloadWriter {
     /// If `wall`, the local wall clock, is given, the remaining TTL is sent too, because receivers' clocks may differ.
     /// Members running the first release ignore the TTL and use the absolute expiry.
     @discardableResult
-    mutating func decision(_ decision: BackendOverride, wall: UInt64? = nil) -> Bool {
-        let mark = begin(decision.kind.message)
-        let code = decision.code
-        byte(code.choice << 2 | (code.number == nil ? 0 : 1) | (decision.expiry == nil ? 0 : 2))
-        string(decision.subject.pool)
-        string(decision.subject.backend)
-        varint(decision.time.milliseconds)
-        varint(UInt64(decision.time.counter))
-        string(decision.origin)
+    mutating func backendOverride(_ backendOverride: BackendOverride, wall: UInt64? = nil) -> Bool {
+        let mark = begin(backendOverride.kind.message)
+        let code = backendOverride.code
+        byte(code.tag << 2 | (code.number == nil ? 0 : 1) | (backendOverride.expiry == nil ? 0 : 2))
+        string(backendOverride.subject.pool)
+        string(backendOverride.subject.backend)
+        varint(backendOverride.time.milliseconds)
+        varint(UInt64(backendOverride.time.counter))
+        string(backendOverride.origin)
         if let number = code.number { varint(UInt64(number)) }
-        if let expiry = decision.expiry {
+        if let expiry = backendOverride.expiry {
             varint(expiry)
             if let wall { varint(expiry > wall ? expiry - wall : 0) }
         }
@@ -37,12 +37,12 @@ extension PayloadReader {
     ///   - kind: The override kind, derived from the message kind.
     ///   - wall: The local wall clock, to which the sender's TTL is added. Nil uses the sender's absolute expiry.
     /// - Returns: The override, or nil if the message is invalid.
-    mutating func decision(_ kind: BackendOverride.Kind, wall: UInt64? = nil) -> BackendOverride? {
+    mutating func backendOverride(_ kind: BackendOverride.Kind, wall: UInt64? = nil) -> BackendOverride? {
         guard let flags = byte(), let pool = string(), let backend = string(),
             let milliseconds = varint(max: PayloadFormat.millisecondsMax), let counter = varint32(),
             let origin = string(), !origin.isEmpty
         else { return nil }
-        var code = BackendOverride.WireValue(choice: flags >> 2, number: nil)
+        var code = BackendOverride.WireValue(tag: flags >> 2, number: nil)
         if flags & 1 != 0 {
             guard let number = varint32() else { return nil }
             code.number = number

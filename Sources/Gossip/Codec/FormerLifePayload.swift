@@ -14,8 +14,8 @@ package enum StaleEpochPayload {
     /// - Returns: The payload, or nil if it does not fit.
     package static func bytes(newest: MemberIdentity, at address: PeerAddress, size: Int) -> [UInt8]? {
         var writer = PayloadWriter(limit: max(1, size))
-        let facts = MemberMetadata(host: "", zone: "", version: "")
-        let record = MemberRecord(identity: newest, incarnation: 0, state: .left, address: address, facts: facts)
+        let metadata = MemberMetadata(host: "", zone: "", version: "")
+        let record = MemberRecord(identity: newest, incarnation: 0, state: .left, address: address, metadata: metadata)
         return writer.member(record) ? writer.bytes : nil
     }
 }

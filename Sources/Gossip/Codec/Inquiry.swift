@@ -3,20 +3,20 @@
 /// It is not sent to members whose protocol number is below ``GossipProtocol/inquiries``.
 package enum PeerQuery {
     /// Encodes an opaque request, or returns an empty payload if it exceeds the size limit.
-    package static func payload(asking question: [UInt8], settings: GossipSettings) -> [UInt8] {
-        payload(.inquiry, question, settings) ?? []
+    package static func payload(request: [UInt8], settings: GossipSettings) -> [UInt8] {
+        payload(.peerQuery, request, settings) ?? []
     }
 
     /// Encodes an opaque response, or returns nil if it exceeds the size limit.
-    package static func payload(answering answer: [UInt8], settings: GossipSettings) -> [UInt8]? {
-        payload(.inquiryAnswer, answer, settings)
+    package static func payload(response: [UInt8], settings: GossipSettings) -> [UInt8]? {
+        payload(.peerQueryResponse, response, settings)
     }
 
     /// Returns the request body in a payload, if any.
-    package static func question(in payload: [UInt8]) -> [UInt8]? { body(.inquiry, in: payload) }
+    package static func request(in payload: [UInt8]) -> [UInt8]? { body(.peerQuery, in: payload) }
 
     /// Returns the response body in a payload, if any.
-    package static func answer(in payload: [UInt8]) -> [UInt8]? { body(.inquiryAnswer, in: payload) }
+    package static func response(in payload: [UInt8]) -> [UInt8]? { body(.peerQueryResponse, in: payload) }
 
     private static func payload(_ kind: MessageKind, _ bytes: [UInt8], _ settings: GossipSettings) -> [UInt8]? {
         var writer = PayloadWriter(limit: settings.transferMax)

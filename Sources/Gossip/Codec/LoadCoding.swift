@@ -1,7 +1,7 @@
 /// One packet's worth of a member's load and health reports.
 struct LoadMessage: Sendable, Equatable {
     /// The sender's protocol number, from 1 to 128; see ``GossipProtocol``.
-    var protocolNumber = GossipProtocol.own
+    var protocolNumber = GossipProtocol.current
     /// The tick number, shared by all load messages of one tick.
     var sequence: UInt64
     /// Whether the receiver should forward it to the members of its segment; see ``RelayPlan``.
@@ -9,7 +9,7 @@ struct LoadMessage: Sendable, Equatable {
     /// The load numbers that changed or are due to be repeated.
     var report = LoadReport()
     /// The health reports that changed or are due to be repeated.
-    var opinions: [HealthReport] = []
+    var healthReports: [HealthReport] = []
 }
 
 extension PayloadWriter {
@@ -33,7 +33,7 @@ extension PayloadWriter {
             varint(UInt64(count.inFlight))
         }
         let hasClients = !part.report.clientCounts.isEmpty
-        opinions(part.opinions, isLast: part.report.bucketUses.isEmpty && !hasClients)
+        healthReports(part.healthReports, isLast: part.report.bucketUses.isEmpty && !hasClients)
         bucketUses(part.report.bucketUses, isLast: !hasClients)
         if hasClients { clientCounts(part.report.clientCounts) }
         return end(mark)
@@ -46,7 +46,7 @@ extension PayloadWriter {
         varint(UInt64(counts.count))
         for count in counts {
             fixed64(count.key.rawValue)
-            varint(count.coded)
+            varint(count.encoded)
         }
     }
 
@@ -73,33 +73,33 @@ extension PayloadWriter {
     }
 
     /// Appends a member's health reports to a state transfer and returns whether they fit.
-    mutating func opinions(_ opinions: [HealthReport], of owner: MemberIdentity) -> Bool {
-        let mark = begin(.opinions)
+    mutating func healthReports(_ healthReports: [HealthReport], of owner: MemberIdentity) -> Bool {
+        let mark = begin(.healthReports)
         string(owner.name)
         varint(owner.epoch)
-        self.opinions(opinions, isLast: true)
+        self.healthReports(healthReports, isLast: true)
         return end(mark)
     }
 
     /// Appends a list of health reports.
     ///
     /// `isLast` is true if no other field follows.
-    private mutating func opinions(_ opinions: [HealthReport], isLast: Bool) {
-        varint(UInt64(opinions.count))
-        for opinion in opinions {
-            fixed64(opinion.key.rawValue)
-            varint(UInt64(opinion.streak) << 1 | (opinion.isUp ? 1 : 0))
-            varint(UInt64(opinion.ageMilliseconds))
+    private mutating func healthReports(_ healthReports: [HealthReport], isLast: Bool) {
+        varint(UInt64(healthReports.count))
+        for healthReport in healthReports {
+            fixed64(healthReport.key.rawValue)
+            varint(UInt64(healthReport.streak) << 1 | (healthReport.isUp ? 1 : 0))
+            varint(UInt64(healthReport.ageMilliseconds))
         }
-        upTimes(opinions, isLast: isLast)
+        upTimes(healthReports, isLast: isLast)
     }
 
     /// Appends the backend uptime of each health report, unless none has one and no field follows.
     ///
     /// Older releases stop reading before this field and those after it.
-    private mutating func upTimes(_ opinions: [HealthReport], isLast: Bool) {
-        guard !isLast || opinions.contains(where: { $0.upForMilliseconds != nil }) else { return }
-        for opinion in opinions { varint(opinion.codedUpTime) }
+    private mutating func upTimes(_ healthReports: [HealthReport], isLast: Bool) {
+        guard !isLast || healthReports.contains(where: { $0.upForMilliseconds != nil }) else { return }
+        for healthReport in healthReports { varint(healthReport.encodedUpTime) }
     }
 }
 
@@ -125,8 +125,8 @@ extension PayloadReader {
             guard let key = fixed64(), let inFlight = varint32() else { return nil }
             part.report.counts.append(.init(key: BackendKey(rawValue: key), inFlight: inFlight))
         }
-        guard let opinions = opinions() else { return nil }
-        part.opinions = opinions
+        guard let healthReports = healthReports() else { return nil }
+        part.healthReports = healthReports
         guard remaining > 0 else { return part }
         guard let useCount = count(ofAtLeast: 9) else { return nil }
         part.report.bucketUses.reserveCapacity(useCount)
@@ -145,8 +145,8 @@ extension PayloadReader {
         var counts: [LoadReport.ClientCount] = []
         counts.reserveCapacity(total)
         for _ in 0..<total {
-            guard let key = fixed64(), let coded = varint() else { return nil }
-            counts.append(.init(key: ClientCountKey(rawValue: key), coded: coded))
+            guard let key = fixed64(), let encoded = varint() else { return nil }
+            counts.append(.init(key: ClientCountKey(rawValue: key), encoded: encoded))
         }
         return counts
     }
@@ -160,14 +160,14 @@ extension PayloadReader {
     }
 
     /// Reads a list of health reports.
-    mutating func opinions() -> [HealthReport]? {
+    mutating func healthReports() -> [HealthReport]? {
         guard let total = count(ofAtLeast: 10) else { return nil }
-        var opinions: [HealthReport] = []
-        opinions.reserveCapacity(total)
+        var healthReports: [HealthReport] = []
+        healthReports.reserveCapacity(total)
         for _ in 0..<total {
             guard let key = fixed64(), let verdict = varint(max: UInt64(UInt16.max) << 1 | 1), let age = varint32()
             else { return nil }
-            opinions.append(
+            healthReports.append(
                 HealthReport(
                     key: BackendKey(rawValue: key),
                     isUp: verdict & 1 != 0,
@@ -176,15 +176,15 @@ extension PayloadReader {
                 )
             )
         }
-        return upTimes(&opinions) ? opinions : nil
+        return upTimes(&healthReports) ? healthReports : nil
     }
 
     /// Reads the backend uptimes, if present, and returns whether they are valid.
-    private mutating func upTimes(_ opinions: inout [HealthReport]) -> Bool {
+    private mutating func upTimes(_ healthReports: inout [HealthReport]) -> Bool {
         guard remaining > 0 else { return true }
-        for index in opinions.indices {
-            guard let coded = varint(max: UInt64(UInt32.max) + 1) else { return false }
-            opinions[index].upForMilliseconds = coded == 0 ? nil : UInt32(truncatingIfNeeded: coded - 1)
+        for index in healthReports.indices {
+            guard let encoded = varint(max: UInt64(UInt32.max) + 1) else { return false }
+            healthReports[index].upForMilliseconds = encoded == 0 ? nil : UInt32(truncatingIfNeeded: encoded - 1)
         }
         return true
     }
@@ -194,14 +194,14 @@ extension LoadReport.ClientCount {
     /// The wire encoding of the count.
     ///
     /// The lowest bit requests the other members' counts.
-    var coded: UInt64 { UInt64(self.count) << 1 | (self.asks ? 1 : 0) }
+    var encoded: UInt64 { UInt64(self.count) << 1 | (self.wantsCounts ? 1 : 0) }
 
-    init(key: ClientCountKey, coded: UInt64) {
-        self.init(key: key, count: UInt32(clamping: coded >> 1), asks: coded & 1 != 0)
+    init(key: ClientCountKey, encoded: UInt64) {
+        self.init(key: key, count: UInt32(clamping: encoded >> 1), wantsCounts: encoded & 1 != 0)
     }
 }
 
 extension HealthReport {
     /// The wire encoding of the backend's uptime: 0 for unknown, otherwise milliseconds plus one.
-    var codedUpTime: UInt64 { self.upForMilliseconds.map { UInt64($0) + 1 } ?? 0 }
+    var encodedUpTime: UInt64 { self.upForMilliseconds.map { UInt64($0) + 1 } ?? 0 }
 }

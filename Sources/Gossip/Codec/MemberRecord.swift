@@ -11,8 +11,8 @@ struct MemberRecord: Sendable, Equatable {
     /// Additional addresses, such as one of the other IP version.
     ///
     /// Nil if an older release forwarded the record without them.
-    var others: [PeerAddress]? = []
-    var facts: MemberMetadata
+    var alternateAddresses: [PeerAddress]? = []
+    var metadata: MemberMetadata
     /// The hash of the name of the member that accused it, for a suspect or dead member; else 0.
     var accuser: UInt64 = 0
     /// Seconds since the member was found to be dead or to have left.
@@ -20,10 +20,10 @@ struct MemberRecord: Sendable, Equatable {
     /// Whether the sender is notifying the member that TCP connections to it fail.
     ///
     /// Never forwarded.
-    var isClosed = false
+    var isTCPBlocked = false
 
     /// The maximum number of alternate addresses sent per member.
-    static let othersMax = 3
+    static let alternateAddressesMax = 3
 }
 
 /// The leading fields of a member record, enough to skip known records without decoding the rest.
@@ -45,14 +45,14 @@ extension PayloadWriter {
         address(record.address)
         fixed64(record.accuser)
         varint(record.ageSeconds)
-        string(record.facts.host)
-        varint(UInt64(record.facts.instance))
-        string(record.facts.zone)
-        string(record.facts.version, max: PayloadFormat.versionMax)
-        byte((record.facts.isReady ? 1 : 0) | (record.facts.isDraining ? 2 : 0))
-        if let others = record.others {
-            addresses(others)
-            if record.isClosed { byte(1) }
+        string(record.metadata.host)
+        varint(UInt64(record.metadata.instance))
+        string(record.metadata.zone)
+        string(record.metadata.version, max: PayloadFormat.versionMax)
+        byte((record.metadata.isReady ? 1 : 0) | (record.metadata.isDraining ? 2 : 0))
+        if let alternateAddresses = record.alternateAddresses {
+            addresses(alternateAddresses)
+            if record.isTCPBlocked { byte(1) }
         }
         return end(mark)
     }
@@ -76,12 +76,12 @@ extension PayloadReader {
 
     /// Reads the rest of a member record, ignoring fields added by newer releases.
     mutating func member(after head: MemberRecordHead) -> MemberRecord? {
-        guard let place = address(),
+        guard let primaryAddress = address(),
             let accuser = fixed64(), let age = varint(max: UInt64(UInt32.max)),
             let host = string(), let instance = varint(max: UInt64(UInt16.max)), let zone = string(),
             let version = string(max: PayloadFormat.versionMax), let flags = byte()
         else { return nil }
-        let facts = MemberMetadata(
+        let metadata = MemberMetadata(
             host: host,
             instance: UInt16(instance),
             zone: zone,
@@ -90,20 +90,20 @@ extension PayloadReader {
             isDraining: flags & 2 != 0
         )
         // Records of earlier releases end here.
-        let saysMore = remaining > 0
-        let others = saysMore ? addresses() : nil
-        guard !saysMore || others != nil else { return nil }
-        let isClosed = byte().map { $0 & 1 != 0 } ?? false
+        let hasMoreFields = remaining > 0
+        let alternateAddresses = hasMoreFields ? addresses() : nil
+        guard !hasMoreFields || alternateAddresses != nil else { return nil }
+        let isTCPBlocked = byte().map { $0 & 1 != 0 } ?? false
         return MemberRecord(
             identity: head.identity,
             incarnation: head.incarnation,
             state: head.state,
-            address: place,
-            others: others,
-            facts: facts,
+            address: primaryAddress,
+            alternateAddresses: alternateAddresses,
+            metadata: metadata,
             accuser: accuser,
             ageSeconds: age,
-            isClosed: isClosed
+            isTCPBlocked: isTCPBlocked
         )
     }
 }

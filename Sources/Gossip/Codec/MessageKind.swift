@@ -24,17 +24,17 @@ enum MessageKind: UInt8, Sendable {
     /// Over TCP: pushes the sender's state and requests the receiver's.
     case stateRequest = 10
     /// Over TCP: the requested state follows.
-    case stateAnswer = 11
+    case stateResponse = 11
     /// Over TCP: a liveness probe.
     case streamPing = 12
     /// Over TCP: acknowledges a stream ping.
     case streamAck = 13
     /// Over TCP: the health reports of one member.
-    case opinions = 14
+    case healthReports = 14
     /// Over TCP: requests a member's connectivity to other members.
     case pathRequest = 15
     /// Over TCP: the connectivity results so far.
-    case pathAnswer = 16
+    case pathResponse = 16
     /// An override that adds a backend to a pool or removes it.
     ///
     /// Sent only to members that support it.
@@ -42,7 +42,7 @@ enum MessageKind: UInt8, Sendable {
     /// Over TCP: asks a member what a backend's host name resolves to.
     case nameRequest = 18
     /// Over TCP: the DNS result for a name request.
-    case nameAnswer = 19
+    case nameResponse = 19
     /// Hash of the certificates that the sender has; sent only to members that support sharing them.
     case certificateDigest = 20
     /// Over TCP: requests a member's certificates.
@@ -50,11 +50,11 @@ enum MessageKind: UInt8, Sendable {
     /// The body is opaque to gossip.
     case certificateRequest = 21
     /// Over TCP: the requested certificates, readable only by the requester.
-    case certificateAnswer = 22
+    case certificateResponse = 22
     /// Over TCP: an application-level request; see ``PeerQuery``.
-    case inquiry = 23
+    case peerQuery = 23
     /// Over TCP: the response to a ``PeerQuery``.
-    case inquiryAnswer = 24
+    case peerQueryResponse = 24
 }
 
 /// Constants of the gossip wire format.

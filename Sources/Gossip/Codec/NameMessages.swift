@@ -9,8 +9,8 @@ extension PayloadWriter {
 
     /// Appends a DNS question and its answer.
     @discardableResult
-    mutating func nameAnswer(_ list: PeerLookupResult, to question: PeerLookupResult.Question) -> Bool {
-        let mark = begin(.nameAnswer)
+    mutating func nameResponse(_ list: PeerLookupResult, to question: PeerLookupResult.Question) -> Bool {
+        let mark = begin(.nameResponse)
         self.question(question)
         varint(list.age.wholeMilliseconds)
         addresses(of: list.addresses)

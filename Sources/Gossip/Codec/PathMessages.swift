@@ -26,7 +26,7 @@ struct ConnectivityResponse: Sendable, Equatable {
     }
 
     /// Whether the check has ended, so that the results are final.
-    var isOver: Bool
+    var isFinished: Bool
     /// The results, omitting members that the responder does not know.
     var entries: [Entry]
 }
@@ -43,11 +43,11 @@ extension PayloadWriter {
     }
 
     @discardableResult
-    mutating func pathAnswer(_ answer: ConnectivityResponse) -> Bool {
-        let mark = begin(.pathAnswer)
-        byte(answer.isOver ? 1 : 0)
-        varint(UInt64(answer.entries.count))
-        for entry in answer.entries {
+    mutating func pathResponse(_ response: ConnectivityResponse) -> Bool {
+        let mark = begin(.pathResponse)
+        byte(response.isFinished ? 1 : 0)
+        varint(UInt64(response.entries.count))
+        for entry in response.entries {
             fixed64(entry.name)
             byte(Self.code(entry.result.udp) | Self.code(entry.result.tcp) << 2)
         }
@@ -71,7 +71,7 @@ extension PayloadReader {
         return ConnectivityRequest(survey: survey, names: names)
     }
 
-    mutating func pathAnswer() -> ConnectivityResponse? {
+    mutating func pathResponse() -> ConnectivityResponse? {
         guard let flags = byte(), let count = count(ofAtLeast: 9) else { return nil }
         var entries: [ConnectivityResponse.Entry] = []
         entries.reserveCapacity(count)
@@ -80,7 +80,7 @@ extension PayloadReader {
             let result = ConnectivityResult(udp: Self.passes(bits), tcp: Self.passes(bits &>> 2))
             entries.append(ConnectivityResponse.Entry(name: name, result: result))
         }
-        return ConnectivityResponse(isOver: flags & 1 != 0, entries: entries)
+        return ConnectivityResponse(isFinished: flags & 1 != 0, entries: entries)
     }
 
     private static func passes(_ bits: UInt8) -> Bool? {

@@ -13,7 +13,7 @@ struct PayloadWriter {
 
     var isEmpty: Bool { bytes.count == 1 }
     /// Bytes that may still be written.
-    var room: Int { limit - bytes.count }
+    var writableBytes: Int { limit - bytes.count }
 
     /// Begins a message and returns the offset to pass to ``end(_:)``.
     mutating func begin(_ kind: MessageKind) -> Int {
@@ -37,21 +37,21 @@ struct PayloadWriter {
         if extra == 0 {
             bytes[mark + 1] = UInt8(length)
         } else {
-            var coded: [UInt8] = []
+            var encoded: [UInt8] = []
             var rest = UInt64(length)
             while rest >= 0x80 {
-                coded.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+                encoded.append(UInt8(truncatingIfNeeded: rest) | 0x80)
                 rest &>>= 7
             }
-            coded.append(UInt8(rest))
-            bytes.replaceSubrange(mark + 1...mark + 1, with: coded)
+            encoded.append(UInt8(rest))
+            bytes.replaceSubrange(mark + 1...mark + 1, with: encoded)
         }
         return true
     }
 
     /// Appends an encoded message, including its header, and returns whether it fit.
     mutating func append(message: [UInt8]) -> Bool {
-        guard message.count <= room else { return false }
+        guard message.count <= writableBytes else { return false }
         bytes.append(contentsOf: message)
         return true
     }
@@ -93,9 +93,9 @@ struct PayloadWriter {
 
     /// Appends a length-prefixed UTF-8 string, truncated to `max` bytes at a character boundary.
     mutating func string(_ value: String, max: Int = PayloadFormat.nameMax) {
-        let cut = Self.cut(value, to: max)
-        varint(UInt64(cut.utf8.count))
-        bytes.append(contentsOf: cut.utf8)
+        let truncated = Self.truncate(value, to: max)
+        varint(UInt64(truncated.utf8.count))
+        bytes.append(contentsOf: truncated.utf8)
     }
 
     /// The size in bytes of an integer's LEB128 encoding.
@@ -103,10 +103,10 @@ struct PayloadWriter {
         value < 0x80 ? 1 : (63 - value.leadingZeroBitCount) / 7 + 1
     }
 
-    private static func cut(_ value: String, to max: Int) -> String {
+    private static func truncate(_ value: String, to max: Int) -> String {
         guard value.utf8.count > max else { return value }
-        var cut = value
-        while cut.utf8.count > max { cut.removeLast() }
-        return cut
+        var truncated = value
+        while truncated.utf8.count > max { truncated.removeLast() }
+        return truncated
     }
 }

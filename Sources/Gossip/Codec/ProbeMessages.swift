@@ -56,7 +56,7 @@ extension PayloadWriter {
     }
 
     /// Appends a response that contains only the request's sequence number.
-    mutating func answer(_ kind: MessageKind, sequence: UInt64) {
+    mutating func response(_ kind: MessageKind, sequence: UInt64) {
         let mark = begin(kind)
         varint(sequence)
         end(mark)
@@ -65,9 +65,9 @@ extension PayloadWriter {
     /// Appends a digest.
     ///
     /// If `isResponse` is set, the receiver does not reply.
-    mutating func digest(_ digest: Digest, isAnswer: Bool) {
+    mutating func digest(_ digest: Digest, isResponse: Bool) {
         let mark = begin(.digest)
-        byte(isAnswer ? 1 : 0)
+        byte(isResponse ? 1 : 0)
         fixed64(digest.members)
         fixed64(digest.overrides)
         if let additions = digest.additions { fixed64(additions) }
@@ -85,7 +85,7 @@ extension PayloadWriter {
     mutating func flags(_ kind: MessageKind, _ flags: UInt8) {
         let mark = begin(kind)
         byte(flags)
-        byte(GossipProtocol.own)
+        byte(GossipProtocol.current)
         end(mark)
     }
 

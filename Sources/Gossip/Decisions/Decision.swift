@@ -70,16 +70,16 @@ package struct BackendOverride: Sendable, Hashable {
 
     /// The expiry that marks an override as permanent: 100 years ahead, since older releases would drop an override
     /// with any other marker.
-    package static func keptExpiry(from wall: UInt64) -> UInt64 { wall.saturatingAdd(100 * yearMilliseconds) }
+    package static func permanentExpiry(from wall: UInt64) -> UInt64 { wall.saturatingAdd(100 * yearMilliseconds) }
 
     /// Whether the override persists when its backend is no longer listed for the pool.
-    package var isKept: Bool {
+    package var isPermanent: Bool {
         expiry.map { $0 > time.milliseconds.saturatingAdd(50 * Self.yearMilliseconds) } ?? false
     }
 
     /// Milliseconds until expiry, or nil if only an operator or the backend's removal ends the override.
     package func timeLeft(wall: UInt64) -> UInt64? {
-        isKept ? nil : expiry.map { $0 > wall ? $0 - wall : 0 }
+        isPermanent ? nil : expiry.map { $0 > wall ? $0 - wall : 0 }
     }
 
     /// Whether this override replaces another about the same subject.
@@ -88,7 +88,7 @@ package struct BackendOverride: Sendable, Hashable {
     }
 
     /// Whether the override was cleared or has expired.
-    func isVoid(wall: UInt64) -> Bool { value == nil || expiry.map { $0 <= wall } ?? false }
+    func isInactive(wall: UInt64) -> Bool { value == nil || expiry.map { $0 <= wall } ?? false }
 
     /// A hash that is the same on every node.
     var hash: UInt64 {
@@ -102,19 +102,19 @@ extension BackendOverride {
     /// The override's property and value as encoded in messages and files.
     package struct WireValue: Sendable, Equatable {
         /// Selects the operation within the kind, 0 to 63.
-        package var choice: UInt8
+        package var tag: UInt8
         /// The value, or nil to clear an earlier override.
         package var number: UInt32?
 
-        package init(choice: UInt8, number: UInt32?) {
-            self.choice = choice
+        package init(tag: UInt8, number: UInt32?) {
+            self.tag = tag
             self.number = number
         }
     }
 
     package var code: WireValue {
-        guard kind == .addition else { return WireValue(choice: subject.property.rawValue, number: value) }
-        return value == Self.removed ? WireValue(choice: 1, number: 1) : WireValue(choice: 0, number: value)
+        guard kind == .addition else { return WireValue(tag: subject.property.rawValue, number: value) }
+        return value == Self.removed ? WireValue(tag: 1, number: 1) : WireValue(tag: 0, number: value)
     }
 
     /// Decodes an override from a message or file.
@@ -130,9 +130,9 @@ extension BackendOverride {
         expiry: UInt64?
     ) {
         var (property, value) = (Property.presence, code.number)
-        switch (kind, code.choice) {
-        case (.override, let choice):
-            guard let known = Property(rawValue: choice), known.kind == .override else { return nil }
+        switch (kind, code.tag) {
+        case (.override, let tag):
+            guard let known = Property(rawValue: tag), known.kind == .override else { return nil }
             property = known
         case (.addition, 0): guard code.number ?? 0 <= Self.weightMax else { return nil }
         case (.addition, 1):

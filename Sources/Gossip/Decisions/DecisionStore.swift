@@ -9,8 +9,8 @@ struct OverrideStore: Sendable {
         /// The override is a duplicate, or older than the stored one.
         case known
         /// The override expired or was cleared longer ago than the retention period.
-        case over
-        case refused
+        case expired
+        case rejected
     }
 
     /// All overrides, sorted by subject.
@@ -19,20 +19,20 @@ struct OverrideStore: Sendable {
     /// The wall-clock time at which the next override expires or is purged.
     private(set) var nextChange: UInt64?
     private let max: Int
-    private let memory: UInt64
+    private let retention: UInt64
     /// The wall clock at the last call of ``expire(wall:)``.
-    private var lookedAt: UInt64 = 0
+    private var lastExpiryCheck: UInt64 = 0
     /// The last result of ``takeActive(wall:)``, or nil before the first call.
     private var published: [BackendOverride]?
     /// Whether the active overrides may have changed since they were last published.
-    private var mayDiffer = true
+    private var needsPublish = true
     /// Whether the files on disk may differ from ``all``.
-    private var isUnkept = false
+    private var isUnsaved = false
 
     /// Creates a store for up to `max` overrides of each kind, keeping inactive ones for `retention` milliseconds.
-    init(max: Int, memory: UInt64) {
+    init(max: Int, retention: UInt64) {
         self.max = max
-        self.memory = memory
+        self.retention = retention
     }
 
     /// A hash over all overrides of a kind that does not depend on their order.
@@ -46,74 +46,74 @@ struct OverrideStore: Sendable {
     /// Stores an override unless the current one for its subject wins.
     ///
     /// `isRestored` is true if it was read from disk.
-    mutating func store(_ decision: BackendOverride, wall: UInt64, isKept: Bool = false) -> Outcome {
-        let index = index(of: decision.subject)
-        if index < all.count, all[index].subject == decision.subject {
-            guard decision.wins(over: all[index]) else { return .known }
-            digests[decision.kind, default: 0] &-= all[index].hash
-            all[index] = decision
+    mutating func store(_ backendOverride: BackendOverride, wall: UInt64, isRestored: Bool = false) -> Outcome {
+        let index = index(of: backendOverride.subject)
+        if index < all.count, all[index].subject == backendOverride.subject {
+            guard backendOverride.wins(over: all[index]) else { return .known }
+            digests[backendOverride.kind, default: 0] &-= all[index].hash
+            all[index] = backendOverride
         } else {
-            if let end = end(of: decision), end <= wall { return .over }
-            guard hasRoom(for: decision.kind) || evict(decision.kind, wall: wall) else { return .refused }
+            if let end = purgeTime(of: backendOverride), end <= wall { return .expired }
+            guard hasRoom(for: backendOverride.kind) || evict(backendOverride.kind, wall: wall) else { return .rejected }
             // The index is computed again, since evicting an override may have moved it.
-            all.insert(decision, at: self.index(of: decision.subject))
+            all.insert(backendOverride, at: self.index(of: backendOverride.subject))
         }
-        digests[decision.kind, default: 0] &+= decision.hash
-        schedule(decision, wall: wall)
-        mayDiffer = true
-        if !isKept { isUnkept = true }
+        digests[backendOverride.kind, default: 0] &+= backendOverride.hash
+        schedule(backendOverride, wall: wall)
+        needsPublish = true
+        if !isRestored { isUnsaved = true }
         return .stored
     }
 
     /// Purges inactive overrides whose retention period has passed.
     mutating func expire(wall: UInt64) {
         // The wall clock was set back, so overrides that had expired may be active again.
-        let hasGoneBack = wall < lookedAt
-        lookedAt = wall
+        let hasGoneBack = wall < lastExpiryCheck
+        lastExpiryCheck = wall
         guard hasGoneBack || nextChange.map({ $0 <= wall }) ?? false else { return }
         nextChange = nil
-        mayDiffer = true
+        needsPublish = true
         var rest: [BackendOverride] = []
-        for decision in all {
-            if let end = end(of: decision), end <= wall {
-                digests[decision.kind, default: 0] &-= decision.hash
-                isUnkept = true
+        for backendOverride in all {
+            if let end = purgeTime(of: backendOverride), end <= wall {
+                digests[backendOverride.kind, default: 0] &-= backendOverride.hash
+                isUnsaved = true
             } else {
-                rest.append(decision)
-                schedule(decision, wall: wall)
+                rest.append(backendOverride)
+                schedule(backendOverride, wall: wall)
             }
         }
         all = rest
     }
 
     /// Returns the active overrides if they have changed since the last call.
-    mutating func takeInForce(wall: UInt64) -> [BackendOverride]? {
-        guard mayDiffer else { return nil }
-        mayDiffer = false
-        let now = all.filter { !$0.isVoid(wall: wall) }
+    mutating func takeActive(wall: UInt64) -> [BackendOverride]? {
+        guard needsPublish else { return nil }
+        needsPublish = false
+        let now = all.filter { !$0.isInactive(wall: wall) }
         guard now != published else { return nil }
         published = now
         return now
     }
 
     /// Returns all overrides if there are unsaved changes, and marks them as saved.
-    mutating func takeUnkept() -> [BackendOverride]? {
-        guard isUnkept else { return nil }
-        isUnkept = false
+    mutating func takeUnsaved() -> [BackendOverride]? {
+        guard isUnsaved else { return nil }
+        isUnsaved = false
         return all
     }
 
     /// Forces the override files to be rewritten.
-    mutating func noteUnkept() { isUnkept = true }
+    mutating func markUnsaved() { isUnsaved = true }
 
     /// When an override is purged: one retention period after it is cleared or expires.
-    private func end(of decision: BackendOverride) -> UInt64? {
-        if let expiry = decision.expiry { return expiry.saturatingAdd(memory) }
-        return decision.value == nil ? decision.time.milliseconds.saturatingAdd(memory) : nil
+    private func purgeTime(of backendOverride: BackendOverride) -> UInt64? {
+        if let expiry = backendOverride.expiry { return expiry.saturatingAdd(retention) }
+        return backendOverride.value == nil ? backendOverride.time.milliseconds.saturatingAdd(retention) : nil
     }
 
-    private mutating func schedule(_ decision: BackendOverride, wall: UInt64) {
-        for moment in [decision.expiry, end(of: decision)] {
+    private mutating func schedule(_ backendOverride: BackendOverride, wall: UInt64) {
+        for moment in [backendOverride.expiry, purgeTime(of: backendOverride)] {
             guard let moment, moment > wall else { continue }
             nextChange = Swift.min(nextChange ?? moment, moment)
         }
@@ -123,7 +123,7 @@ struct OverrideStore: Sendable {
 
     /// Evicts the oldest inactive override of a kind.
     private mutating func evict(_ kind: BackendOverride.Kind, wall: UInt64) -> Bool {
-        let void = all.indices.filter { all[$0].kind == kind && all[$0].isVoid(wall: wall) }
+        let void = all.indices.filter { all[$0].kind == kind && all[$0].isInactive(wall: wall) }
         guard let oldest = void.min(by: { all[$0].time < all[$1].time }) else { return false }
         digests[kind, default: 0] &-= all.remove(at: oldest).hash
         return true

@@ -4,30 +4,30 @@
 /// others.
 struct HybridClock: Sendable {
     /// How far a remote timestamp may be ahead of the local wall clock, in milliseconds.
-    static let leadMax: UInt64 = 3_600_000
+    static let skewMax: UInt64 = 3_600_000
     private var last = HybridTime(milliseconds: 0)
 
     /// Returns a timestamp later than all previous ones and than `earlier`, if given.
     mutating func next(wall: UInt64, after earlier: HybridTime?) -> HybridTime {
         let floor = HybridTime(milliseconds: min(wall, PayloadFormat.millisecondsMax))
-        let moment = max(floor, Self.successor(of: last))
+        let timestamp = max(floor, Self.successor(of: last))
         // The new override must win over an earlier one with a timestamp far ahead, without moving the clock there.
-        if let earlier, earlier >= moment { return Self.successor(of: earlier) }
-        last = moment
-        return moment
+        if let earlier, earlier >= timestamp { return Self.successor(of: earlier) }
+        last = timestamp
+        return timestamp
     }
 
     /// Advances the clock to a remote timestamp, or returns false if that is too far ahead.
-    mutating func see(_ moment: HybridTime, wall: UInt64) -> Bool {
-        guard moment.milliseconds <= wall &+ Self.leadMax else { return false }
-        last = max(last, moment)
+    mutating func observe(_ timestamp: HybridTime, wall: UInt64) -> Bool {
+        guard timestamp.milliseconds <= wall &+ Self.skewMax else { return false }
+        last = max(last, timestamp)
         return true
     }
 
-    private static func successor(of moment: HybridTime) -> HybridTime {
-        moment.counter < .max
-            ? HybridTime(milliseconds: moment.milliseconds, counter: moment.counter + 1)
-            : HybridTime(milliseconds: moment.milliseconds.saturatingAdd(1))
+    private static func successor(of timestamp: HybridTime) -> HybridTime {
+        timestamp.counter < .max
+            ? HybridTime(milliseconds: timestamp.milliseconds, counter: timestamp.counter + 1)
+            : HybridTime(milliseconds: timestamp.milliseconds.saturatingAdd(1))
     }
 }
 

@@ -3,7 +3,7 @@ struct LocalLoad: Sendable {
     /// The maximum number of packets per tick.
     ///
     /// The remainder waits for the next tick.
-    private static let partsMax = 4
+    private static let messagesPerTickMax = 4
     /// The maximum size of a load message, excluding rates, counts and health reports.
     private static let overhead = 48
     /// The maximum number of unchanged client counts resent per tick, which leaves room for changed ones.
@@ -13,39 +13,39 @@ struct LocalLoad: Sendable {
     private(set) var sequence: UInt64 = 0
     private(set) var tickedAt: Duration?
     private var report = LoadReport()
-    private var opinions: [HealthReport] = []
-    private var opinionsAt = Duration.zero
+    private var healthReports: [HealthReport] = []
+    private var healthReportsAt = Duration.zero
     private var rateTable = RollingUpdateTable()
     private var countTable = RollingUpdateTable()
-    private var opinionTable = RollingUpdateTable()
+    private var healthReportTable = RollingUpdateTable()
     private var clientTable = RollingUpdateTable()
 
     /// Replaces the node's load.
     mutating func update(_ report: LoadReport) {
         self.report = report
-        rateTable.update(count: report.rates.count, keepsVanished: true) {
+        rateTable.update(count: report.rates.count, keepsRemoved: true) {
             (report.rates[$0].key.rawValue, UInt64(report.rates[$0].milliPerSecond))
         }
-        countTable.update(count: report.counts.count, keepsVanished: true) {
+        countTable.update(count: report.counts.count, keepsRemoved: true) {
             (report.counts[$0].key.rawValue, UInt64(report.counts[$0].inFlight))
         }
-        clientTable.update(count: report.clientCounts.count, keepsVanished: true) {
-            (report.clientCounts[$0].key.rawValue, report.clientCounts[$0].coded)
+        clientTable.update(count: report.clientCounts.count, keepsRemoved: true) {
+            (report.clientCounts[$0].key.rawValue, report.clientCounts[$0].encoded)
         }
     }
 
     /// Replaces the node's health reports, keeping at most `max`.
-    mutating func update(_ opinions: [HealthReport], now: Duration, max: Int) {
-        self.opinions = opinions.count > max ? Array(opinions.prefix(max)) : opinions
-        opinionsAt = now
-        let taken = self.opinions
-        opinionTable.update(count: taken.count, keepsVanished: false) {
+    mutating func update(_ healthReports: [HealthReport], now: Duration, max: Int) {
+        self.healthReports = healthReports.count > max ? Array(healthReports.prefix(max)) : healthReports
+        healthReportsAt = now
+        let taken = self.healthReports
+        healthReportTable.update(count: taken.count, keepsRemoved: false) {
             (taken[$0].key.rawValue, taken[$0].isUp ? 1 : 0)
         }
     }
 
-    func opinions(now: Duration) -> [HealthReport] {
-        opinions.indices.map { opinion($0, now: now) }
+    func healthReports(now: Duration) -> [HealthReport] {
+        healthReports.indices.map { healthReport($0, now: now) }
     }
 
     /// Starts a tick and returns its load messages.
@@ -62,7 +62,7 @@ struct LocalLoad: Sendable {
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
         sequence &+= 1
         tickedAt = now
-        var dueOpinions = opinionTable.due(share: share)[...]
+        var dueHealthReports = healthReportTable.due(share: share)[...]
         var dueRates = rateTable.due(share: share)[...]
         var dueCounts = countTable.due(share: share)[...]
         var dueClients = clientTable.due(
@@ -81,7 +81,7 @@ struct LocalLoad: Sendable {
             var room = limit - Self.overhead
             var half = room / 2
             room -= half
-            fill(&part.opinions, from: &dueOpinions, room: &half, now: now)
+            fill(&part.healthReports, from: &dueHealthReports, room: &half, now: now)
             room += half
             // Client counts are guaranteed a quarter of the space, plus any that remains at the end.
             var quarter = room / 4
@@ -91,11 +91,11 @@ struct LocalLoad: Sendable {
             fill(&part.report.rates, from: &dueRates, room: &room)
             fill(&part.report.counts, from: &dueCounts, room: &room)
             Self.fill(&part.report.bucketUses, from: &uses, room: &room)
-            fill(&part.opinions, from: &dueOpinions, room: &room, now: now)
+            fill(&part.healthReports, from: &dueHealthReports, room: &room, now: now)
             fill(&part.report.clientCounts, from: &dueClients, room: &room)
             parts.append(part)
-        } while parts.count < Self.partsMax
-            && !(dueOpinions.isEmpty && dueRates.isEmpty && dueCounts.isEmpty && dueClients.isEmpty && uses.isEmpty)
+        } while parts.count < Self.messagesPerTickMax
+            && !(dueHealthReports.isEmpty && dueRates.isEmpty && dueCounts.isEmpty && dueClients.isEmpty && uses.isEmpty)
         return parts
     }
 
@@ -113,12 +113,12 @@ struct LocalLoad: Sendable {
         }
     }
 
-    private func opinion(_ index: Int, now: Duration) -> HealthReport {
-        var opinion = opinions[index]
-        let elapsed = (now - opinionsAt).wholeMilliseconds
-        opinion.ageMilliseconds = UInt32(clamping: UInt64(opinion.ageMilliseconds) &+ elapsed)
-        opinion.upForMilliseconds = opinion.upForMilliseconds.map { UInt32(clamping: UInt64($0) &+ elapsed) }
-        return opinion
+    private func healthReport(_ index: Int, now: Duration) -> HealthReport {
+        var healthReport = healthReports[index]
+        let elapsed = (now - healthReportsAt).wholeMilliseconds
+        healthReport.ageMilliseconds = UInt32(clamping: UInt64(healthReport.ageMilliseconds) &+ elapsed)
+        healthReport.upForMilliseconds = healthReport.upForMilliseconds.map { UInt32(clamping: UInt64($0) &+ elapsed) }
+        return healthReport
     }
 
     private mutating func fill(
@@ -128,15 +128,15 @@ struct LocalLoad: Sendable {
         now: Duration
     ) {
         while let index = due.first {
-            let opinion = opinion(index, now: now)
+            let healthReport = healthReport(index, now: now)
             let size =
-                8 + PayloadWriter.size(of: UInt64(opinion.streak) << 1)
-                + PayloadWriter.size(of: UInt64(opinion.ageMilliseconds))
-                + PayloadWriter.size(of: opinion.codedUpTime)
+                8 + PayloadWriter.size(of: UInt64(healthReport.streak) << 1)
+                + PayloadWriter.size(of: UInt64(healthReport.ageMilliseconds))
+                + PayloadWriter.size(of: healthReport.encodedUpTime)
             guard size <= room else { return }
             room -= size
-            list.append(opinion)
-            opinionTable.markTold(index)
+            list.append(healthReport)
+            healthReportTable.markSent(index)
             due.removeFirst()
         }
     }
@@ -149,7 +149,7 @@ struct LocalLoad: Sendable {
             room -= size
             let key = PoolKey(rawValue: rateTable.key(index))
             list.append(.init(key: key, milliPerSecond: UInt32(clamping: value)))
-            rateTable.markTold(index)
+            rateTable.markSent(index)
             due.removeFirst()
         }
     }
@@ -166,7 +166,7 @@ struct LocalLoad: Sendable {
             room -= size
             let key = BackendKey(rawValue: countTable.key(index))
             list.append(.init(key: key, inFlight: UInt32(clamping: value)))
-            countTable.markTold(index)
+            countTable.markSent(index)
             due.removeFirst()
         }
     }
@@ -181,8 +181,8 @@ struct LocalLoad: Sendable {
             let size = 8 + PayloadWriter.size(of: value)
             guard size <= room else { return }
             room -= size
-            list.append(.init(key: ClientCountKey(rawValue: clientTable.key(index)), coded: value))
-            clientTable.markTold(index)
+            list.append(.init(key: ClientCountKey(rawValue: clientTable.key(index)), encoded: value))
+            clientTable.markSent(index)
             due.removeFirst()
         }
     }

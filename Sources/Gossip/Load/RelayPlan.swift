@@ -15,9 +15,9 @@ struct RelayPlan: Sendable {
 
     /// Recomputes the segments if the set of live members has changed.
     mutating func update(_ table: MemberTable) {
-        guard version != table.livingVersion else { return }
-        version = table.livingVersion
-        let order = ([0] + table.living).sorted { one, other in
+        guard version != table.liveVersion else { return }
+        version = table.liveVersion
+        let order = ([0] + table.live).sorted { one, other in
             let (first, second) = (HashMixer.mix(table.entries[one].nameHash), HashMixer.mix(table.entries[other].nameHash))
             return first == second ? table.entries[one].identity < table.entries[other].identity : first < second
         }

@@ -5,16 +5,16 @@ struct RollingUpdateTable: Sendable {
         var key: UInt64
         var value: UInt64
         /// The value that was last sent; nil when none was.
-        var told: UInt64?
+        var lastSent: UInt64?
         /// How often a 0 was sent since the key vanished.
-        var farewells = 0
+        var zerosSent = 0
     }
 
     /// How often a vanished key is sent as 0, once in each round: with 10 % packet loss all ten are lost in one of ten billion
     /// cases.
-    static let farewellsMax = 10
+    static let zerosSentMax = 10
     /// How many entries ahead a key is looked for before the slower search through a dictionary.
-    private static let reach = 4
+    private static let lookahead = 4
     private var entries: [Entry] = []
     /// Entries whose keys were in the last update; vanished ones follow.
     private var currentCount = 0
@@ -31,18 +31,18 @@ struct RollingUpdateTable: Sendable {
     ///   - count: The number of entries, which take the first indices in order.
     ///   - keepsRemoved: Whether a removed key is sent as 0 for a while.
     ///   - element: Returns the key and value at an index.
-    mutating func update(count: Int, keepsVanished: Bool, element: (Int) -> (key: UInt64, value: UInt64)) {
-        guard count == currentCount else { return rebuild(count, keepsVanished, element) }
+    mutating func update(count: Int, keepsRemoved: Bool, element: (Int) -> (key: UInt64, value: UInt64)) {
+        guard count == currentCount else { return rebuild(count, keepsRemoved, element) }
         for index in 0..<count {
             let next = element(index)
-            guard entries[index].key == next.key else { return rebuild(count, keepsVanished, element) }
+            guard entries[index].key == next.key else { return rebuild(count, keepsRemoved, element) }
             entries[index].value = next.value
         }
         if entries.count > count {
             var index = 0
             entries.removeAll { entry in
                 defer { index += 1 }
-                return index >= count && entry.farewells >= Self.farewellsMax
+                return index >= count && entry.zerosSent >= Self.zerosSentMax
             }
         }
     }
@@ -61,7 +61,7 @@ struct RollingUpdateTable: Sendable {
         var changed: [(index: Int, change: UInt64)] = []
         for index in entries.indices {
             let entry = entries[index]
-            guard entry.told != entry.value else { continue }
+            guard entry.lastSent != entry.value else { continue }
             let isInRound = (index - start + entries.count) % entries.count < quota
             if !isInRound { changed.append((index, Self.change(entry))) }
         }
@@ -72,50 +72,50 @@ struct RollingUpdateTable: Sendable {
         return due
     }
 
-    mutating func markTold(_ index: Int) {
-        entries[index].told = entries[index].value
-        if index >= currentCount { entries[index].farewells += 1 }
+    mutating func markSent(_ index: Int) {
+        entries[index].lastSent = entries[index].value
+        if index >= currentCount { entries[index].zerosSent += 1 }
         if index == (cursor < entries.count ? cursor : 0) { cursor = index + 1 }
     }
 
     private static func change(_ entry: Entry) -> UInt64 {
-        guard let told = entry.told else { return entry.value }
-        return entry.value > told ? entry.value - told : told - entry.value
+        guard let lastSent = entry.lastSent else { return entry.value }
+        return entry.value > lastSent ? entry.value - lastSent : lastSent - entry.value
     }
 
     /// Replaces the list of keys.
     ///
     /// Usually only a few among thousands of keys were added or removed, so all others are found near the position after the
     /// previous one.
-    private mutating func rebuild(_ count: Int, _ keepsVanished: Bool, _ element: (Int) -> (key: UInt64, value: UInt64))
+    private mutating func rebuild(_ count: Int, _ keepsRemoved: Bool, _ element: (Int) -> (key: UInt64, value: UInt64))
     {
         var next: [Entry] = []
         next.reserveCapacity(count)
         var new: [Int] = []
         var passed: [Entry] = []
-        var place = 0
+        var position = 0
         for index in 0..<count {
             let (key, value) = element(index)
-            let near = place..<min(place + Self.reach, entries.count)
+            let near = position..<min(position + Self.lookahead, entries.count)
             let found = near.first { entries[$0].key == key }
-            next.append(Entry(key: key, value: value, told: found.flatMap { entries[$0].told }))
+            next.append(Entry(key: key, value: value, lastSent: found.flatMap { entries[$0].lastSent }))
             if let found {
-                passed += entries[place..<found]
-                place = found + 1
+                passed += entries[position..<found]
+                position = found + 1
             } else {
                 new.append(index)
             }
         }
-        passed += entries[place...]
-        var old = Dictionary(passed.map { ($0.key, $0.told) }, uniquingKeysWith: { $1 })
+        passed += entries[position...]
+        var old = Dictionary(passed.map { ($0.key, $0.lastSent) }, uniquingKeysWith: { $1 })
         for index in new {
-            if let told = old.removeValue(forKey: next[index].key) { next[index].told = told }
+            if let lastSent = old.removeValue(forKey: next[index].key) { next[index].lastSent = lastSent }
         }
-        if keepsVanished {
-            for entry in passed where old[entry.key] != nil && entry.farewells < Self.farewellsMax {
+        if keepsRemoved {
+            for entry in passed where old[entry.key] != nil && entry.zerosSent < Self.zerosSentMax {
                 // Kept even if 0 was sent last, since that packet may have been lost.
-                guard let told = entry.told else { continue }
-                next.append(Entry(key: entry.key, value: 0, told: told, farewells: entry.farewells))
+                guard let lastSent = entry.lastSent else { continue }
+                next.append(Entry(key: entry.key, value: 0, lastSent: lastSent, zerosSent: entry.zerosSent))
             }
         }
         entries = next

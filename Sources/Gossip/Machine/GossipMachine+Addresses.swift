@@ -3,24 +3,24 @@ import Base
 /// Address selection for members and for this node.
 extension GossipMachine {
     /// Announces this node's new addresses with the same identity and a higher incarnation.
-    mutating func setOwn(_ addresses: [PeerAddress]) {
-        guard taken == nil, life != .left, let first = addresses.first else { return }
-        var record = ownRecord
+    mutating func setLocal(_ addresses: [PeerAddress]) {
+        guard nameConflict == nil, lifecycle != .left, let first = addresses.first else { return }
+        var record = localRecord
         record.address = first
-        record.others = Array(addresses.dropFirst())
-        guard record != ownRecord else { return }
-        if life == .running { record.incarnation = nextIncarnation }
+        record.alternateAddresses = Array(addresses.dropFirst())
+        guard record != localRecord else { return }
+        if lifecycle == .running { record.incarnation = nextIncarnation }
         table.update(0, to: record, now: time)
-        seeds.own = first
+        seeds.localAddress = first
         isViewStale = true
-        isUnreachedTold = false
+        didLogUnreachable = false
         announce(isForced: true)
     }
 
     /// Fills in the alternate addresses that an older release dropped from the same record.
     mutating func completeAddresses(_ slot: Int, by record: MemberRecord) {
         let entry = table.entries[slot]
-        guard record.incarnation == entry.incarnation, record.others != nil, !entry.hasAllAddresses else { return }
+        guard record.incarnation == entry.incarnation, record.alternateAddresses != nil, !entry.hasAllAddresses else { return }
         table.entries[slot].use(addressesOf: record, versions: table.versions)
         isViewStale = true
     }
@@ -30,8 +30,8 @@ extension GossipMachine {
     /// Switches to another of the member's addresses, if one is usable.
     mutating func sendFailed(to address: PeerAddress) {
         if sendFailures.allow(at: time) { localHealth.fail() }
-        for slot in table.living where table.entries[slot].address == address {
-            let other = table.entries[slot].addresses.first { $0 != address && table.versions.reach($0) }
+        for slot in table.live where table.entries[slot].address == address {
+            let other = table.entries[slot].addresses.first { $0 != address && table.versions.canReach($0) }
             if let other { table.entries[slot].address = other }
         }
     }
@@ -39,8 +39,8 @@ extension GossipMachine {
     /// Pings an unresponsive member at its alternate addresses, to switch to one that responds.
     mutating func tryOtherAddresses(of slot: Int) {
         let entry = table.entries[slot]
-        guard !entry.others.isEmpty else { return }
-        for address in entry.addresses where table.versions.reach(address) && !address.isSamePlace(as: entry.address) {
+        guard !entry.alternateAddresses.isEmpty else { return }
+        for address in entry.addresses where table.versions.canReach(address) && !address.isSameEndpoint(as: entry.address) {
             let sequence = sendLinkPing(to: slot, at: address)
             links.add(AlternateAddressProbe(slot: slot, epoch: entry.identity.epoch, address: address, sequence: sequence))
         }
@@ -50,7 +50,7 @@ extension GossipMachine {
     mutating func apply(_ detour: AlternateAddressProbe) {
         let entry = table.entries[detour.slot]
         // The member may have advertised other addresses since the ping.
-        guard entry.identity.epoch == detour.epoch, entry.isAt(detour.address) else { return }
+        guard entry.identity.epoch == detour.epoch, entry.hasAddress(detour.address) else { return }
         table.entries[detour.slot].address = detour.address
     }
 }

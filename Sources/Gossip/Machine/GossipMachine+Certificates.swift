@@ -17,28 +17,28 @@ extension GossipMachine {
 
     /// Handles another member's certificate hash and returns whether the message was valid.
     @discardableResult
-    mutating func hearCertificateDigest(_ digest: UInt64?, of sender: MemberIdentity) -> Bool {
+    mutating func receiveCertificateDigest(_ digest: UInt64?, of sender: MemberIdentity) -> Bool {
         guard let digest else { return false }
         effects.append(.certificateDigest(digest, of: sender))
         return true
     }
 
-    mutating func askForCertificates(of name: String, _ question: [UInt8]) {
+    mutating func requestCertificates(of name: String, _ request: [UInt8]) {
         var writer = PayloadWriter(limit: settings.transferMax)
-        guard let slot = table.slot(of: name), slot > 0, table.entries[slot].isLiving, life == .running,
-            understood(by: slot) >= GossipProtocol.certificates, writer.certificates(.certificateRequest, question)
+        guard let slot = table.slot(of: name), slot > 0, table.entries[slot].isLive, lifecycle == .running,
+            supportedProtocol(by: slot) >= GossipProtocol.certificates, writer.certificates(.certificateRequest, request)
         else { return effects.append(.certificates(nil, of: name)) }
-        writer.member(ownRecord)
+        writer.member(localRecord)
         if openExchange(.certificates(name), to: table.entries[slot].address, request: writer.bytes) == nil {
             effects.append(.certificates(nil, of: name))
         }
     }
 
     /// Returns the certificate response payload, or nil if there is none.
-    func answer(_ certificates: [UInt8]?) -> [UInt8]? {
+    func respond(_ certificates: [UInt8]?) -> [UInt8]? {
         var writer = PayloadWriter(limit: settings.transferMax)
-        guard let certificates, writer.certificates(.certificateAnswer, certificates) else { return nil }
-        writer.member(ownRecord)
+        guard let certificates, writer.certificates(.certificateResponse, certificates) else { return nil }
+        writer.member(localRecord)
         return writer.bytes
     }
 }

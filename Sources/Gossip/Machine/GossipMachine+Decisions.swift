@@ -2,27 +2,27 @@ extension GossipMachine {
     /// The most overrides from one state transfer that are gossiped.
     ///
     /// The rest propagate through digest comparison.
-    static let mergedNewsMax = 32
+    static let mergedUpdatesMax = 32
 
     /// Applies an override that an operator set on this node.
-    mutating func decide(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64?) {
-        guard life != .left else { return }
-        guard isNameable(subject) else { return note(.limitReached("length of a name")) }
-        let time = clock.next(wall: wall, after: decisions[subject]?.time)
-        let decision = BackendOverride(subject: subject, value: value, time: time, origin: own.name, expiry: expiry)
-        guard store(decision, isKept: false) else { return }
-        broadcast(encoded(decision), for: decision.kind.protocolNumber)
+    mutating func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64?) {
+        guard lifecycle != .left else { return }
+        guard hasValidNames(subject) else { return log(.limitReached("length of a name")) }
+        let time = clock.next(wall: wall, after: overrides[subject]?.time)
+        let backendOverride = BackendOverride(subject: subject, value: value, time: time, origin: local.name, expiry: expiry)
+        guard store(backendOverride, isRestored: false) else { return }
+        broadcast(encoded(backendOverride), for: backendOverride.kind.protocolNumber)
     }
 
     /// Restores and gossips the overrides saved before a restart.
     ///
     /// Newer overrides from other nodes win.
     mutating func restore(_ saved: [BackendOverride]) {
-        for decision in saved where isNameable(decision.subject) { receive(decision, isRestored: true) }
-        if decisions.all.count < saved.count { decisions.noteUnkept() }
+        for backendOverride in saved where hasValidNames(backendOverride.subject) { receive(backendOverride, isRestored: true) }
+        if overrides.all.count < saved.count { overrides.markUnsaved() }
     }
 
-    private func isNameable(_ subject: BackendOverride.Subject) -> Bool {
+    private func hasValidNames(_ subject: BackendOverride.Subject) -> Bool {
         subject.pool.utf8.count <= settings.nameMax && subject.backend.utf8.count <= settings.nameMax
     }
 
@@ -30,59 +30,59 @@ extension GossipMachine {
     ///
     /// Returns false for nil, which stands for an invalid message.
     @discardableResult
-    mutating func receive(_ decision: BackendOverride?, isRestored: Bool = false) -> Bool {
-        guard let decision else { return false }
-        if !clock.see(decision.time, wall: wall), !isRestored {
-            note(.limitReached("clock of \(decision.origin) far ahead"))
+    mutating func receive(_ backendOverride: BackendOverride?, isRestored: Bool = false) -> Bool {
+        guard let backendOverride else { return false }
+        if !clock.observe(backendOverride.time, wall: wall), !isRestored {
+            log(.limitReached("clock of \(backendOverride.origin) far ahead"))
         }
         // An override that comes from this node's file need not be saved again.
-        _ = store(decision, isKept: isRestored)
+        _ = store(backendOverride, isRestored: isRestored)
         return true
     }
 
     /// Stores and gossips an override.
     ///
     /// Returns whether it became the current one for its subject.
-    private mutating func store(_ decision: BackendOverride, isKept: Bool) -> Bool {
-        let outcome = decisions.store(decision, wall: wall, isKept: isKept)
-        if outcome == .refused { note(.limitReached(decision.kind.rawValue)) }
+    private mutating func store(_ backendOverride: BackendOverride, isRestored: Bool) -> Bool {
+        let outcome = overrides.store(backendOverride, wall: wall, isRestored: isRestored)
+        if outcome == .rejected { log(.limitReached(backendOverride.kind.rawValue)) }
         guard outcome == .stored else { return false }
-        spread(decision)
+        spread(backendOverride)
         return true
     }
 
     /// Queues an override for gossip.
     ///
     /// During a merge it is only recorded in ``MergedChanges``.
-    mutating func spread(_ decision: BackendOverride) {
-        guard life == .running else { return }
+    mutating func spread(_ backendOverride: BackendOverride) {
+        guard lifecycle == .running else { return }
         if merged != nil {
-            merged?.decisions.append(decision)
+            merged?.overrides.append(backendOverride)
             return
         }
-        news.add(
-            encoded(decision),
-            priority: .decision,
-            subject: decision.subject.hash,
-            for: decision.kind.protocolNumber
+        updates.add(
+            encoded(backendOverride),
+            priority: .backendOverride,
+            subject: backendOverride.subject.hash,
+            for: backendOverride.kind.protocolNumber
         )
     }
 
     /// Requeues a random sample of overrides, which is how they reach members that are unreachable over TCP.
-    mutating func repeatDecisions() {
-        for decision in decisions.all.shuffled(using: &random).prefix(Self.mergedNewsMax) { spread(decision) }
+    mutating func requeueOverrides() {
+        for backendOverride in overrides.all.shuffled(using: &random).prefix(Self.mergedUpdatesMax) { spread(backendOverride) }
     }
 
     /// Publishes the active overrides and persists the store, if they changed.
-    mutating func publishDecisions() {
-        if let changed = decisions.takeInForce(wall: wall) {
-            inForce = changed
+    mutating func publishOverrides() {
+        if let changed = overrides.takeActive(wall: wall) {
+            activeOverrides = changed
             isViewStale = true
         }
-        if let changed = decisions.takeUnkept() { effects.append(.keep(changed)) }
+        if let changed = overrides.takeUnsaved() { effects.append(.persist(changed)) }
     }
 
-    private func encoded(_ decision: BackendOverride) -> [UInt8] {
-        Self.encoded { [wall] in $0.decision(decision, wall: wall) }
+    private func encoded(_ backendOverride: BackendOverride) -> [UInt8] {
+        Self.encoded { [wall] in $0.backendOverride(backendOverride, wall: wall) }
     }
 }

@@ -8,25 +8,25 @@ extension GossipMachine {
     /// A new member is not checked before this time has passed, so that it can finish starting.
     private static let settlingTime = Duration.seconds(3)
     /// A failed check is repeated after this time.
-    private static let doubtInterval = Duration.seconds(1)
+    private static let retryInterval = Duration.seconds(1)
     /// A member repeatedly reports failing connections to this node.
     ///
     /// After this long without a report, they count as fixed.
-    private static let closedMemory = Duration.seconds(60)
+    private static let tcpBlockedExpiry = Duration.seconds(60)
 
     /// Evaluates finished link checks and starts the next one.
     mutating func checkLinks() {
-        let patience = settings.exchangeTimeout + settings.digestInterval / 2
-        while let index = links.checks.firstIndex(where: { $0.isOver(at: time, within: patience) }) {
-            judge(links.checks.remove(at: index))
+        let timeout = settings.exchangeTimeout + settings.digestInterval / 2
+        while let index = links.checks.firstIndex(where: { $0.isFinished(at: time, within: timeout) }) {
+            evaluate(links.checks.remove(at: index))
         }
-        endLinkFaults()
+        clearLinkFailures()
         // After a failure all members are checked soon, to find out whether one is affected or all.
         let isDue =
             time - (links.checkedAt ?? startedAt) >= settings.linkInterval
-            || table.living.contains { table.entries[$0].link.isDoubtful }
-        guard isDue, taken == nil, links.checks.count < Self.checksMax else { return }
-        let due = table.living.filter { slot in
+            || table.live.contains { table.entries[$0].link.isFailing }
+        guard isDue, nameConflict == nil, links.checks.count < Self.checksMax else { return }
+        let due = table.live.filter { slot in
             let entry = table.entries[slot]
             return entry.state == .alive && entry.link.dueAt <= time && time - entry.since >= Self.settlingTime
                 && !links.checks.contains { $0.slot == slot }
@@ -40,12 +40,12 @@ extension GossipMachine {
         let entry = table.entries[slot]
         links.checkedAt = time
         table.entries[slot].link.dueAt = time + settings.linkInterval * 2
-        let isReachable = table.versions.reach(entry.address)
-        note(.otherVersion, of: slot, passes: isReachable)
+        let isReachable = table.versions.canReach(entry.address)
+        recordResult(.otherVersion, of: slot, passes: isReachable)
         guard isReachable else { return report(.otherVersion, of: slot) }
         let full = sendLinkPing(to: slot, at: entry.address, size: settings.payloadMax)
-        var check = LinkCheck(slot: slot, epoch: entry.identity.epoch, startedAt: time, full: full)
-        if entry.link.isDoubtful(.fullPackets) { check.small = sendLinkPing(to: slot, at: entry.address) }
+        var check = LinkCheck(slot: slot, epoch: entry.identity.epoch, startedAt: time, fullSequence: full)
+        if entry.link.isFailing(.fullPackets) { check.smallSequence = sendLinkPing(to: slot, at: entry.address) }
         check.exchange = openStreamProbe(.link, of: entry.record(now: time), target: entry.target, at: entry.address)
         links.checks.append(check)
     }
@@ -63,14 +63,14 @@ extension GossipMachine {
     /// Handles an ack for a link ping.
     ///
     /// Returns false for any other ack, which may belong to a failure detection probe.
-    mutating func takeLinkAck(_ sequence: UInt64, of slot: Int) -> Bool {
-        if let detour = links.takeDetour(sequence, of: slot) {
+    mutating func handleLinkAck(_ sequence: UInt64, of slot: Int) -> Bool {
+        if let detour = links.takeAddressProbe(sequence, of: slot) {
             apply(detour)
             return true
         }
-        let index = links.checks.firstIndex { $0.slot == slot && ($0.full == sequence || $0.small == sequence) }
+        let index = links.checks.firstIndex { $0.slot == slot && ($0.fullSequence == sequence || $0.smallSequence == sequence) }
         guard let index else { return false }
-        links.checks[index].answered.insert(sequence)
+        links.checks[index].acked.insert(sequence)
         return true
     }
 
@@ -78,72 +78,72 @@ extension GossipMachine {
     mutating func endLinkStream(_ id: UInt64, isAnswered: Bool) {
         guard let index = links.checks.firstIndex(where: { $0.exchange == id }) else { return }
         links.checks[index].exchange = nil
-        links.checks[index].isStreamAnswered = isAnswered
+        links.checks[index].isTCPAcked = isAnswered
     }
 
-    private mutating func judge(_ check: LinkCheck) {
+    private mutating func evaluate(_ check: LinkCheck) {
         let entry = table.entries[check.slot]
-        guard entry.isLiving, entry.identity.epoch == check.epoch else { return }
+        guard entry.isLive, entry.identity.epoch == check.epoch else { return }
         // Not even a small packet was acknowledged: the member may be dead, or not reachable at this address.
-        if !check.isFullAnswered, check.isSmallAnswered == false { return tryOtherAddresses(of: check.slot) }
-        judge(.fullPackets, of: check.slot, passes: check.isFullAnswered)
-        guard check.isFullAnswered || check.isSmallAnswered == true, let passes = check.isStreamAnswered else { return }
-        judge(.streams, of: check.slot, passes: passes)
+        if !check.isFullAcked, check.isSmallAcked == false { return tryOtherAddresses(of: check.slot) }
+        evaluate(.fullPackets, of: check.slot, passes: check.isFullAcked)
+        guard check.isFullAcked || check.isSmallAcked == true, let passes = check.isTCPAcked else { return }
+        evaluate(.streams, of: check.slot, passes: passes)
     }
 
-    private mutating func judge(_ fault: LinkFailure, of slot: Int, passes: Bool) {
-        note(fault, of: slot, passes: passes)
+    private mutating func evaluate(_ failure: LinkFailure, of slot: Int, passes: Bool) {
+        recordResult(failure, of: slot, passes: passes)
         guard !passes else { return }
-        guard table.entries[slot].link.isBlocked(fault) else {
-            table.entries[slot].link.dueAt = time + Self.doubtInterval
+        guard table.entries[slot].link.isBlocked(failure) else {
+            table.entries[slot].link.dueAt = time + Self.retryInterval
             return
         }
-        report(fault, of: slot)
+        report(failure, of: slot)
     }
 
-    private mutating func note(_ fault: LinkFailure, of slot: Int, passes: Bool) {
-        let wasBlocked = table.entries[slot].link.isBlocked(fault)
-        table.entries[slot].link.note(fault, passes: passes)
-        if table.entries[slot].link.isBlocked(fault) != wasBlocked { isViewStale = true }
+    private mutating func recordResult(_ failure: LinkFailure, of slot: Int, passes: Bool) {
+        let wasBlocked = table.entries[slot].link.isBlocked(failure)
+        table.entries[slot].link.record(failure, passes: passes)
+        if table.entries[slot].link.isBlocked(failure) != wasBlocked { isViewStale = true }
     }
 
     /// Logs a link failure once per outage, and notifies the member, which may be causing it unknowingly.
-    private mutating func report(_ fault: LinkFailure, of slot: Int) {
+    private mutating func report(_ failure: LinkFailure, of slot: Int) {
         // A failure that affects all members is probably caused by this node.
         let isEverywhere =
-            table.living.count > 1 && table.living.allSatisfy { table.entries[$0].link.isDoubtful(fault) }
-        if fault == .streams, !isEverywhere { tellClosed(slot) }
-        guard links.told[fault] == nil else { return }
+            table.live.count > 1 && table.live.allSatisfy { table.entries[$0].link.isFailing(failure) }
+        if failure == .streams, !isEverywhere { sendTCPBlocked(slot) }
+        guard links.reported[failure] == nil else { return }
         let identity = table.entries[slot].identity
-        links.told[fault] = identity
-        note(.blocked(fault, with: identity, isEverywhere: isEverywhere))
+        links.reported[failure] = identity
+        log(.blocked(failure, with: identity, isEverywhere: isEverywhere))
     }
 
-    private mutating func endLinkFaults() {
-        for (fault, identity) in links.told
-        where !table.living.contains(where: { table.entries[$0].link.isBlocked(fault) }) {
-            links.told[fault] = nil
-            if case .living = table.standing(of: identity) { note(.unblocked(fault, with: identity)) }
+    private mutating func clearLinkFailures() {
+        for (failure, identity) in links.reported
+        where !table.live.contains(where: { table.entries[$0].link.isBlocked(failure) }) {
+            links.reported[failure] = nil
+            if case .live = table.status(of: identity) { log(.unblocked(failure, with: identity)) }
         }
     }
 
     /// Tells a member over UDP that TCP connections to it fail, in a form that older releases ignore.
-    private mutating func tellClosed(_ slot: Int) {
+    private mutating func sendTCPBlocked(_ slot: Int) {
         var record = table.entries[slot].record(now: time)
         record.state = .alive
         record.accuser = 0
-        record.others = record.others ?? []
-        record.isClosed = true
+        record.alternateAddresses = record.alternateAddresses ?? []
+        record.isTCPBlocked = true
         var writer = PayloadWriter(limit: settings.payloadMax)
         writer.member(record)
         send(writer, to: table.entries[slot].address)
     }
 
     /// A member reports that its TCP connections to this node fail.
-    mutating func hearClosed(from sender: MemberIdentity) {
-        guard case .living = table.standing(of: sender) else { return }
-        let isKnown = links.closedAt.map { time - $0 < Self.closedMemory } ?? false
-        links.closedAt = time
-        if !isKnown { note(.closed(to: sender)) }
+    mutating func receiveTCPBlocked(from sender: MemberIdentity) {
+        guard case .live = table.status(of: sender) else { return }
+        let isKnown = links.tcpBlockedAt.map { time - $0 < Self.tcpBlockedExpiry } ?? false
+        links.tcpBlockedAt = time
+        if !isKnown { log(.inboundTCPBlocked(to: sender)) }
     }
 }

@@ -2,38 +2,38 @@ import Base
 
 extension GossipMachine {
     /// Health reports that were not repeated for this many refresh periods are dropped.
-    private static let opinionPeriods = 10
+    private static let healthReportPeriods = 10
 
     /// For this many refresh periods, a directly received health report takes precedence over forwarded ones.
     private static let trustPeriods = 3
 
     /// How long a health report stays valid without a refresh.
-    var opinionLife: Duration { settings.refreshPeriod * Self.opinionPeriods }
+    var healthReportTTL: Duration { settings.refreshPeriod * Self.healthReportPeriods }
 
     /// Updates and sends this node's load.
-    mutating func setOwn(_ report: LoadReport) {
-        ownLoad.update(report)
+    mutating func setLocal(_ report: LoadReport) {
+        localLoad.update(report)
         sendLoad()
     }
 
     /// Updates this node's health reports.
     ///
     /// They go out with the next load report, or immediately if none was sent recently.
-    mutating func setOwn(_ opinions: [HealthReport]) {
-        if opinions.count > settings.opinionsMax { note(.limitReached("opinions")) }
-        ownLoad.update(opinions, now: time, max: settings.opinionsMax)
-        if time - (ownLoad.tickedAt ?? .zero) > settings.refreshPeriod { sendLoad() }
+    mutating func setLocal(_ healthReports: [HealthReport]) {
+        if healthReports.count > settings.healthReportsMax { log(.limitReached("opinions")) }
+        localLoad.update(healthReports, now: time, max: settings.healthReportsMax)
+        if time - (localLoad.tickedAt ?? .zero) > settings.refreshPeriod { sendLoad() }
     }
 
     /// Starts a tick.
     ///
     /// If the set of live members changed, all values are sent so that new members get them.
     private mutating func tick(limit: Int, wantsRelay: Bool) -> [LoadMessage] {
-        let isGreeting = greetedVersion != table.livingVersion
-        greetedVersion = table.livingVersion
-        return ownLoad.tick(
+        let isFullReport = fullReportVersion != table.liveVersion
+        fullReportVersion = table.liveVersion
+        return localLoad.tick(
             now: time,
-            refreshPeriod: isGreeting ? .zero : settings.refreshPeriod,
+            refreshPeriod: isFullReport ? .zero : settings.refreshPeriod,
             limit: limit,
             wantsRelay: wantsRelay
         )
@@ -41,25 +41,25 @@ extension GossipMachine {
 
     /// Sends this node's load and health reports, straight to everybody or through relays.
     private mutating func sendLoad() {
-        guard life == .running, taken == nil else { return }
-        if table.living.count + 1 > settings.meshMax {
+        guard lifecycle == .running, nameConflict == nil else { return }
+        if table.live.count + 1 > settings.meshMax {
             sendLoadThroughRelays()
-        } else if !table.living.isEmpty {
+        } else if !table.live.isEmpty {
             sendLoadToAll()
         }
-        handOn()
+        forwardRelayedLoad()
     }
 
     private mutating func sendLoadToAll() {
-        let echoes = takeEchoes()
+        let echoes = takeRebroadcasts()
         let parts = tick(limit: settings.payloadMax - 1 - echoes.count, wantsRelay: false)
-        let relays = relaysForParted(tick: ownLoad.sequence)
+        let relays = relaysForPartitioned(tick: localLoad.sequence)
         for (index, part) in parts.enumerated() {
             var writer = PayloadWriter(limit: settings.payloadMax)
             if index == 0 { _ = writer.append(message: echoes) }
             let beginning = writer
             writer.load(part)
-            for slot in table.living where !relays.contains(slot) {
+            for slot in table.live where !relays.contains(slot) {
                 effects.append(.send(payload: writer.bytes, to: table.entries[slot].address))
             }
             guard !relays.isEmpty else { continue }
@@ -72,9 +72,9 @@ extension GossipMachine {
 
     private mutating func sendLoadThroughRelays() {
         relayPlan.update(table)
-        let envelope = own.name.utf8.count + 24
+        let envelope = local.name.utf8.count + 24
         let parts = tick(limit: settings.payloadMax - envelope, wantsRelay: true)
-        let relays = relayPlan.relays(tick: ownLoad.sequence)
+        let relays = relayPlan.relays(tick: localLoad.sequence)
         for part in parts {
             var writer = PayloadWriter(limit: settings.payloadMax)
             writer.load(part)
@@ -90,15 +90,15 @@ extension GossipMachine {
 
     private mutating func keepForSegment(_ payload: [UInt8]) {
         guard var reader = PayloadReader(payload), reader.next() != nil else { return }
-        _ = relayBatch.add(reader.body, of: own)
+        _ = relayBatch.add(reader.body, of: local)
     }
 
     /// Forwards queued load reports to this node's segment, or to all members in a full mesh.
-    private mutating func handOn() {
+    private mutating func forwardRelayedLoad() {
         let payloads = relayBatch.take(limit: settings.payloadMax)
         guard !payloads.isEmpty else { return }
         relayPlan.update(table)
-        let receivers = table.living.count + 1 > settings.meshMax ? relayPlan.neighbours : table.living
+        let receivers = table.live.count + 1 > settings.meshMax ? relayPlan.neighbours : table.live
         for payload in payloads {
             for slot in receivers {
                 effects.append(.send(payload: payload, to: table.entries[slot].address))
@@ -107,14 +107,14 @@ extension GossipMachine {
     }
 
     /// Returns the recent broadcasts that all members support, up to half a packet.
-    private mutating func takeEchoes() -> [UInt8] {
-        guard !echoes.isEmpty else { return [] }
+    private mutating func takeRebroadcasts() -> [UInt8] {
+        guard !rebroadcasts.isEmpty else { return [] }
         var bytes: [UInt8] = []
         let common = table.commonProtocol
-        for echo in echoes where echo.protocolNumber <= common {
+        for echo in rebroadcasts where echo.protocolNumber <= common {
             if bytes.count + echo.message.count <= settings.payloadMax / 2 { bytes += echo.message }
         }
-        echoes = []
+        rebroadcasts = []
         return bytes
     }
 
@@ -122,43 +122,43 @@ extension GossipMachine {
     mutating func receive(_ part: LoadMessage, of slot: Int) {
         var part = part
         if let last = table.entries[slot].loadSequence, part.sequence < last { return }
-        if table.entries[slot].loadSequence != part.sequence { table.entries[slot].bucketUsesHeard = [] }
+        if table.entries[slot].loadSequence != part.sequence { table.entries[slot].seenBucketUses = [] }
         table.entries[slot].loadSequence = part.sequence
-        learn(part.protocolNumber, of: slot)
+        setProtocolNumber(part.protocolNumber, of: slot)
         if !part.report.bucketUses.isEmpty {
             let hash = part.report.bucketUses.reduce(UInt64(0)) {
                 HashMixer.combine(HashMixer.combine($0, $1.key.rawValue), $1.microseconds)
             }
-            if table.entries[slot].bucketUsesHeard.contains(hash) {
+            if table.entries[slot].seenBucketUses.contains(hash) {
                 part.report.bucketUses = []
             } else {
-                table.entries[slot].bucketUsesHeard.append(hash)
+                table.entries[slot].seenBucketUses.append(hash)
             }
         }
         let identity = table.entries[slot].identity
         effects.append(.load(from: identity, part.report))
-        guard !part.opinions.isEmpty else { return }
-        _ = table.entries[slot].opinions.receive(part.opinions, now: time, max: settings.opinionsMax, after: nil)
-        effects.append(.opinions(from: identity, part.opinions))
+        guard !part.healthReports.isEmpty else { return }
+        _ = table.entries[slot].healthReports.receive(part.healthReports, now: time, max: settings.healthReportsMax, after: nil)
+        effects.append(.healthReports(from: identity, part.healthReports))
     }
 
-    mutating func learn(_ protocolNumber: UInt8, of slot: Int) {
+    mutating func setProtocolNumber(_ protocolNumber: UInt8, of slot: Int) {
         guard table.entries[slot].protocolNumber != protocolNumber else { return }
         table.entries[slot].protocolNumber = protocolNumber
         isViewStale = true
     }
 
     /// Handles health reports that another member forwarded.
-    mutating func receive(_ opinions: [HealthReport], of owner: MemberIdentity) {
-        guard let slot = table.slot(of: owner.name), slot > 0, table.entries[slot].isLiving,
+    mutating func receive(_ healthReports: [HealthReport], of owner: MemberIdentity) {
+        guard let slot = table.slot(of: owner.name), slot > 0, table.entries[slot].isLive,
             table.entries[slot].identity == owner
         else { return }
-        let newer = table.entries[slot].opinions.receive(
-            opinions,
+        let newer = table.entries[slot].healthReports.receive(
+            healthReports,
             now: time,
-            max: settings.opinionsMax,
+            max: settings.healthReportsMax,
             after: settings.refreshPeriod * Self.trustPeriods
         )
-        if !newer.isEmpty { effects.append(.opinions(from: owner, newer)) }
+        if !newer.isEmpty { effects.append(.healthReports(from: owner, newer)) }
     }
 }

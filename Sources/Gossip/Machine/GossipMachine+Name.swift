@@ -3,26 +3,26 @@ import Base
 /// The state of a node whose name was taken by a newer node.
 struct NameConflictState: Sendable {
     /// Whether the runner was told to start again under this name, with a later epoch.
-    var isOutlived: Bool
+    var isRestartRequested: Bool
 }
 
 extension GossipMachine {
     /// How long the name's holder must be dead before this node reclaims the name.
-    private static let takingPatience = Duration.seconds(30)
+    private static let nameReclaimDelay = Duration.seconds(30)
 
     /// Handles a record with this node's name, which may describe this node or another.
-    mutating func takeOwn(_ record: MemberRecord) {
-        guard life != .left else { return }
-        if taken != nil { return takeHolder(record) }
-        guard record.identity.epoch >= own.epoch else { return }
-        if record.identity.epoch > own.epoch { return loseName(to: record) }
+    mutating func handleLocalRecord(_ record: MemberRecord) {
+        guard lifecycle != .left else { return }
+        if nameConflict != nil { return updateNameHolder(record) }
+        guard record.identity.epoch >= local.epoch else { return }
+        if record.identity.epoch > local.epoch { return loseName(to: record) }
         let incarnation = table.entries[0].incarnation
         // A record of this node with its present incarnation or a later one would have its present address. So this record
         // is about another node, which started in the same millisecond.
         if record.state == .alive, record.incarnation >= incarnation,
-            !record.address.isSamePlace(as: table.entries[0].advertised)
+            !record.address.isSameEndpoint(as: table.entries[0].advertised)
         {
-            return effects.append(.nameTaken(by: record.identity, at: record.address))
+            return effects.append(.nameConflict(by: record.identity, at: record.address))
         }
         let isAccused = record.state != .alive && record.incarnation >= incarnation
         if isAccused || record.incarnation > incarnation {
@@ -36,21 +36,21 @@ extension GossipMachine {
     private mutating func loseName(to record: MemberRecord) {
         // A record with this node's own address must come from an earlier process of this node, after which the clock was set
         // back. In that case, and when no live node has the name, this node may take it again.
-        let isFree = !record.state.isLiving || record.address.isSamePlace(as: table.entries[0].address)
-        taken = NameConflictState(isOutlived: isFree)
+        let isFree = !record.state.isLive || record.address.isSameEndpoint(as: table.entries[0].address)
+        nameConflict = NameConflictState(isRestartRequested: isFree)
         table.update(0, to: record, now: time)
         isViewStale = true
-        echoes = []
+        rebroadcasts = []
         spread(0)
         if isFree {
-            effects.append(.outlived(by: record.identity))
+            effects.append(.staleEpoch(by: record.identity))
         } else {
-            effects.append(.nameTaken(by: record.identity, at: record.address))
+            effects.append(.nameConflict(by: record.identity, at: record.address))
         }
     }
 
     /// Updates the record of the other node that has the name.
-    private mutating func takeHolder(_ record: MemberRecord) {
+    private mutating func updateNameHolder(_ record: MemberRecord) {
         let entry = table.entries[0]
         let isLater = record.identity.epoch > entry.identity.epoch
         let isWorse = record.incarnation == entry.incarnation && record.state.rawValue > entry.state.rawValue
@@ -64,38 +64,38 @@ extension GossipMachine {
 
     /// Reports that the name is free once the node that had it has left, or has been dead for a while.
     mutating func releaseName() {
-        guard let taken, !taken.isOutlived else { return }
+        guard let nameConflict, !nameConflict.isRestartRequested else { return }
         let holder = table.entries[0]
-        guard holder.state == .left || holder.state == .dead && time - holder.since >= Self.takingPatience else {
+        guard holder.state == .left || holder.state == .dead && time - holder.since >= Self.nameReclaimDelay else {
             return
         }
-        self.taken?.isOutlived = true
-        effects.append(.outlived(by: holder.identity))
+        self.nameConflict?.isRestartRequested = true
+        effects.append(.staleEpoch(by: holder.identity))
     }
 
     /// Handles a packet sent under this node's name, either by itself through a seed address or by a conflicting node.
-    mutating func receiveFromNamesake(_ payload: [UInt8], sender: MemberIdentity, source: PeerAddress) {
-        guard life == .running, var reader = PayloadReader(payload) else { return }
-        if sender == own {
+    mutating func receiveFromSameName(_ payload: [UInt8], sender: MemberIdentity, source: PeerAddress) {
+        guard lifecycle == .running, var reader = PayloadReader(payload) else { return }
+        if sender == local {
             while let kind = reader.next() {
                 guard kind == MessageKind.ping.rawValue, let ping = reader.ping(), let seedPing else { continue }
-                if ping.sequence == seedPing.sequence { seeds.note(seedPing.address, isOwn: true) }
+                if ping.sequence == seedPing.sequence { seeds.record(seedPing.address, isLocal: true) }
             }
             return
         }
-        if sender.epoch < own.epoch, taken == nil {
+        if sender.epoch < local.epoch, nameConflict == nil {
             guard introductions.allow(at: time) else { return }
             var writer = PayloadWriter(limit: min(settings.payloadMax, payload.count))
-            writer.member(ownRecord)
+            writer.member(localRecord)
             return send(writer, to: source)
         }
-        var isRecordMissing = taken == nil
+        var isRecordMissing = nameConflict == nil
         while let kind = reader.next() {
-            guard kind == MessageKind.member.rawValue, let head = reader.memberHead(), head.identity.name == own.name,
+            guard kind == MessageKind.member.rawValue, let head = reader.memberHead(), head.identity.name == local.name,
                 let record = reader.member(after: head)
             else { continue }
             isRecordMissing = false
-            takeOwn(record)
+            handleLocalRecord(record)
         }
         if isRecordMissing { introduce(to: source, size: payload.count) }
     }

@@ -9,31 +9,31 @@ extension GossipMachine {
         var ping: Ping?
         var isDigestWanted = false
         var isMalformed = false
-        var hasOwnRecord = false
+        var hasLocalRecord = false
     }
 
     /// The maximum encoded size of a ping addressed to any node.
-    private static let questionSize = 23
+    private static let discoveryPingSize = 23
 
     /// Processes a packet and responds to all its messages in one packet.
     mutating func receive(_ payload: [UInt8], from sender: MemberIdentity, source: PeerAddress) {
-        guard life != .idle else { return }
-        if life == .left { return sayGoodbye(again: sender) }
-        guard sender.name != own.name else { return receiveFromNamesake(payload, sender: sender, source: source) }
-        guard var reader = PayloadReader(payload) else { return note(.malformed(sender: sender)) }
-        hearPacket(of: sender)
+        guard lifecycle != .idle else { return }
+        if lifecycle == .left { return announceLeave(again: sender) }
+        guard sender.name != local.name else { return receiveFromSameName(payload, sender: sender, source: source) }
+        guard var reader = PayloadReader(payload) else { return log(.malformed(sender: sender)) }
+        recordPacket(of: sender)
         var packet = Packet(sender: sender, source: source, size: payload.count)
         while let kind = reader.next() {
             if let kind = MessageKind(rawValue: kind) { read(kind, &reader, &packet) }
         }
-        hearPacket(of: sender)
-        if packet.isMalformed || reader.isTruncated { note(.malformed(sender: sender)) }
+        recordPacket(of: sender)
+        if packet.isMalformed || reader.isTruncated { log(.malformed(sender: sender)) }
         respond(to: packet)
     }
 
     /// Records that a packet came from a member, which shows that it is alive.
-    private mutating func hearPacket(of sender: MemberIdentity) {
-        guard case .living(let slot) = table.standing(of: sender) else { return }
+    private mutating func recordPacket(of sender: MemberIdentity) {
+        guard case .live(let slot) = table.status(of: sender) else { return }
         table.entries[slot].lastHeard = time
         table.entries[slot].lastPacket = time
     }
@@ -46,48 +46,48 @@ extension GossipMachine {
             isRead = packet.ping != nil
         case .ack, .nack:
             if let sequence = reader.varint() {
-                receiveAnswer(kind, sequence, packet)
+                receiveResponse(kind, sequence, packet)
             } else {
                 isRead = false
             }
         case .pingRequest:
             if let request = reader.pingRequest() {
-                if case .living(let slot) = table.standing(of: packet.sender) {
+                if case .live(let slot) = table.status(of: packet.sender) {
                     receivePingRequest(request, of: slot, from: packet.source)
                 }
             } else {
                 isRead = false
             }
         case .member: isRead = readMember(&reader, &packet)
-        case .override: isRead = receive(reader.decision(.override, wall: wall))
-        case .addition: isRead = receive(reader.decision(.addition, wall: wall))
+        case .override: isRead = receive(reader.backendOverride(.override, wall: wall))
+        case .addition: isRead = receive(reader.backendOverride(.addition, wall: wall))
         case .load, .relayedLoad: isRead = readLoad(kind, &reader, packet.sender)
         case .digest:
-            if let (digest, isAnswer) = reader.digest() {
-                if compare(digest, of: packet.sender), !isAnswer { packet.isDigestWanted = true }
+            if let (digest, isResponse) = reader.digest() {
+                if compare(digest, of: packet.sender), !isResponse { packet.isDigestWanted = true }
             } else {
                 isRead = false
             }
-        case .certificateDigest: isRead = hearCertificateDigest(reader.fixed64(), of: packet.sender)
-        case .padding, .stateRequest, .stateAnswer, .streamPing, .streamAck, .opinions, .pathRequest, .pathAnswer,
-            .nameRequest, .nameAnswer, .certificateRequest, .certificateAnswer, .inquiry, .inquiryAnswer:
+        case .certificateDigest: isRead = receiveCertificateDigest(reader.fixed64(), of: packet.sender)
+        case .padding, .stateRequest, .stateResponse, .streamPing, .streamAck, .healthReports, .pathRequest, .pathResponse,
+            .nameRequest, .nameResponse, .certificateRequest, .certificateResponse, .peerQuery, .peerQueryResponse:
             break
         }
         if !isRead { packet.isMalformed = true }
     }
 
-    private mutating func receiveAnswer(_ kind: MessageKind, _ sequence: UInt64, _ packet: Packet) {
-        if kind == .ack, paths.check?.takeAck(sequence, of: packet.sender) == true { return }
-        guard case .living(let slot) = table.standing(of: packet.sender) else { return }
+    private mutating func receiveResponse(_ kind: MessageKind, _ sequence: UInt64, _ packet: Packet) {
+        if kind == .ack, paths.check?.handleAck(sequence, of: packet.sender) == true { return }
+        guard case .live(let slot) = table.status(of: packet.sender) else { return }
         if kind == .ack { receiveAck(sequence: sequence, from: slot) } else { receiveNack(sequence: sequence) }
     }
 
     private mutating func readMember(_ reader: inout PayloadReader, _ packet: inout Packet) -> Bool {
         guard let head = reader.memberHead() else { return false }
-        if head.identity == packet.sender { packet.hasOwnRecord = true }
-        guard matters(head, from: packet.sender) else { return true }
+        if head.identity == packet.sender { packet.hasLocalRecord = true }
+        guard isRelevant(head, from: packet.sender) else { return true }
         guard var record = reader.member(after: head) else { return false }
-        if record.identity == packet.sender, record.address.isSamePlace(as: packet.source) {
+        if record.identity == packet.sender, record.address.isSameEndpoint(as: packet.source) {
             // The packet's source has the interface of a link-local address, which the record lacks.
             record.address = packet.source
         }
@@ -104,14 +104,14 @@ extension GossipMachine {
         if kind == .relayedLoad {
             guard let identity = reader.identity() else { return false }
             origin = identity
-            guard case .living = table.standing(of: sender) else { return true }
+            guard case .live = table.status(of: sender) else { return true }
         }
         guard let part = reader.load() else { return false }
-        guard case .living(let slot) = table.standing(of: origin), slot > 0 else { return true }
+        guard case .live(let slot) = table.status(of: origin), slot > 0 else { return true }
         if kind == .load {
             table.entries[slot].lastLoad = time
-            if part.wantsRelay, taken == nil, !relayBatch.add(reader.body, of: origin) {
-                note(.limitReached("relayed load"))
+            if part.wantsRelay, nameConflict == nil, !relayBatch.add(reader.body, of: origin) {
+                log(.limitReached("relayed load"))
             }
         }
         receive(part, of: slot)
@@ -123,43 +123,43 @@ extension GossipMachine {
     /// Unless a member is known at that address, the response is no larger than the request, which prevents
     /// amplification attacks.
     private mutating func respond(to packet: Packet) {
-        var isKnownPlace = false
-        var told: Int?
-        var living: Int?
-        var isStranger = false
-        switch table.standing(of: packet.sender) {
+        var isKnownAddress = false
+        var accusedSlot: Int?
+        var live: Int?
+        var isUnknownSender = false
+        switch table.status(of: packet.sender) {
         case .unknown, .newer:
             if packet.ping == nil { return introduce(to: packet.source, size: packet.size) }
-            isStranger = !packet.hasOwnRecord
-        case .living(let slot):
-            living = slot
-            isKnownPlace = table.entries[slot].isAt(packet.source)
-            if table.entries[slot].state == .suspect { told = slot }
+            isUnknownSender = !packet.hasLocalRecord
+        case .live(let slot):
+            live = slot
+            isKnownAddress = table.entries[slot].hasAddress(packet.source)
+            if table.entries[slot].state == .suspect { accusedSlot = slot }
         case .gone(let slot), .outdated(let slot):
-            isKnownPlace = table.entries[slot].isAt(packet.source)
-            told = slot
+            isKnownAddress = table.entries[slot].hasAddress(packet.source)
+            accusedSlot = slot
         }
         var writer = PayloadWriter(
-            limit: isKnownPlace ? settings.payloadMax : min(settings.payloadMax, packet.size)
+            limit: isKnownAddress ? settings.payloadMax : min(settings.payloadMax, packet.size)
         )
         var wantsRecord = false
         if let ping = packet.ping {
-            let isMine = ping.target == .anyone || ping.target == Ping.Target(nameHash: ownHash, epoch: own.epoch)
-            if isMine { writer.answer(.ack, sequence: ping.sequence) }
+            let isMine = ping.target == .anyone || ping.target == Ping.Target(nameHash: localHash, epoch: local.epoch)
+            if isMine { writer.response(.ack, sequence: ping.sequence) }
             wantsRecord = ping.wantsRecord || !isMine
         }
-        if isStranger, writer.room >= Self.questionSize {
+        if isUnknownSender, writer.writableBytes >= Self.discoveryPingSize {
             writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
         }
-        if wantsRecord || isStranger, taken == nil { writer.member(ownRecord) }
-        if let told, table.entries[told].nextAccusation <= time {
-            if writer.member(table.entries[told].record(now: time)) {
-                table.entries[told].nextAccusation = time + settings.probePeriod
+        if wantsRecord || isUnknownSender, nameConflict == nil { writer.member(localRecord) }
+        if let accusedSlot, table.entries[accusedSlot].nextAccusation <= time {
+            if writer.member(table.entries[accusedSlot].record(now: time)) {
+                table.entries[accusedSlot].nextAccusation = time + settings.probePeriod
             }
         }
-        if packet.isDigestWanted { writer.digest(digest(for: living), isAnswer: true) }
+        if packet.isDigestWanted { writer.digest(digest(for: live), isResponse: true) }
         guard !writer.isEmpty else { return }
-        if let living { tellNews(&writer, to: living) }
+        if let live { piggybackUpdates(&writer, to: live) }
         send(writer, to: packet.source)
     }
 
@@ -169,19 +169,19 @@ extension GossipMachine {
         var writer = PayloadWriter(limit: min(size, settings.payloadMax))
         writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
         guard writer.bytes.count <= size else { return }
-        if taken == nil { writer.member(ownRecord) }
+        if nameConflict == nil { writer.member(localRecord) }
         writer.pad(to: min(size, settings.payloadMax))
         send(writer, to: source)
     }
 
     /// Repeats the leave announcement to a member that still sends packets to this node.
-    private mutating func sayGoodbye(again sender: MemberIdentity) {
-        guard taken == nil, case .living(let slot) = table.standing(of: sender),
+    private mutating func announceLeave(again sender: MemberIdentity) {
+        guard nameConflict == nil, case .live(let slot) = table.status(of: sender),
             table.entries[slot].nextAccusation <= time
         else { return }
         table.entries[slot].nextAccusation = time + settings.probePeriod
         var writer = PayloadWriter(limit: settings.payloadMax)
-        writer.member(ownRecord)
+        writer.member(localRecord)
         send(writer, to: table.entries[slot].address)
     }
 }

@@ -18,90 +18,90 @@ extension GossipMachine {
     /// detection.
     private static let pathExchangesMax = 10
     /// Members that were declared dead within this time may be alive but unreachable, so they are checked too.
-    private static let lostTime = Duration.seconds(600)
+    private static let recentlyDeadWindow = Duration.seconds(600)
     /// The maximum number of recently dead members to check.
     ///
     /// Each costs the other members several seconds.
-    private static let lostMax = 16
+    private static let recentlyDeadMax = 16
 
     /// Starts a connectivity survey.
     ///
     /// If one is already running, its result serves this request too.
-    mutating func surveyPaths() {
-        guard life == .running, taken == nil, paths.survey == nil else { return }
+    mutating func surveyConnectivity() {
+        guard lifecycle == .running, nameConflict == nil, paths.survey == nil else { return }
         let lost = table.gone.filter { slot in
-            slot > 0 && table.entries[slot].state == .dead && time - table.entries[slot].since < Self.lostTime
+            slot > 0 && table.entries[slot].state == .dead && time - table.entries[slot].since < Self.recentlyDeadWindow
         }
-        let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.lostMax)
-        let members = ([0] + table.living + latest).map { ConnectivityPeer(table.entries[$0]) }
+        let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.recentlyDeadMax)
+        let members = ([0] + table.live + latest).map { ConnectivityPeer(table.entries[$0]) }
         paths.survey = ConnectivitySurvey(random.next(), of: members, now: time)
     }
 
-    mutating func continuePaths() {
+    mutating func advanceConnectivityChecks() {
         continueSurvey()
         continueCheck()
     }
 
     /// Responds to another member's path request with the results so far; the first request begins the check.
-    mutating func answerPathRequest(_ request: ConnectivityRequest) -> [UInt8] {
+    mutating func respondToConnectivityRequest(_ request: ConnectivityRequest) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)
-        writer.pathAnswer(findPaths(for: request))
-        writer.member(ownRecord)
+        writer.pathResponse(findPaths(for: request))
+        writer.member(localRecord)
         return writer.bytes
     }
 
     private mutating func findPaths(for request: ConnectivityRequest) -> ConnectivityResponse {
-        if let check = paths.check, paths.check?.answers(request.survey) == true { return check.answer }
+        if let check = paths.check, paths.check?.serves(request.survey) == true { return check.response }
         let wanted = Set(request.names)
         let members = table.sorted.filter { $0 > 0 && wanted.contains(table.entries[$0].nameHash) }
         let check = ConnectivityCheck(for: request.survey, of: members.map { ConnectivityPeer(table.entries[$0]) }, now: time)
         paths.check = check
-        return check.answer
+        return check.response
     }
 
     private mutating func continueSurvey() {
         guard var survey = paths.survey, survey.dueAt <= time else { return }
-        while let index = survey.nextQuestion(now: time) {
-            let end = survey.members[index].end
-            if end.nameHash == ownHash {
-                survey.ask(index)
-                survey.receive(findPaths(for: survey.request), of: ownHash, now: time)
+        while let index = survey.nextPoll(now: time) {
+            let end = survey.members[index].peer
+            if end.nameHash == localHash {
+                survey.markPending(index)
+                survey.receive(findPaths(for: survey.request), of: localHash, now: time)
                 continue
             }
             guard exchanges.count < Self.pathExchangesMax else { break }
             var writer = PayloadWriter(limit: settings.transferMax)
             writer.pathRequest(survey.request)
-            writer.member(ownRecord)
+            writer.member(localRecord)
             guard openExchange(.survey(end.nameHash), to: end.address, request: writer.bytes) != nil else {
                 break
             }
-            survey.ask(index)
+            survey.markPending(index)
         }
-        let findings = survey.endTurn(now: time)
-        paths.survey = findings == nil ? survey : nil
-        if let findings { effects.append(.surveyed(findings)) }
+        let result = survey.endStep(now: time)
+        paths.survey = result == nil ? survey : nil
+        if let result { effects.append(.surveyed(result)) }
     }
 
     private mutating func continueCheck() {
         guard var check = paths.check, let due = check.dueAt, due <= time else { return }
         for index in check.takePings(now: time) {
             let sequence = nextSequence()
-            check.ways[index].pings.append(sequence)
+            check.paths[index].pings.append(sequence)
             var writer = PayloadWriter(limit: settings.payloadMax)
-            writer.ping(Ping(sequence: sequence, target: check.ways[index].end.target))
+            writer.ping(Ping(sequence: sequence, target: check.paths[index].peer.target))
             // As long as the longest packet: a path that only passes short packets does not count as working.
             writer.pad(to: settings.payloadMax)
-            send(writer, to: check.ways[index].end.address)
+            send(writer, to: check.paths[index].peer.address)
         }
         while exchanges.count < Self.pathExchangesMax, let index = check.nextStream {
-            let end = check.ways[index].end
+            let end = check.paths[index].peer
             var writer = PayloadWriter(limit: settings.transferMax)
             writer.streamPing(end.target)
-            if taken == nil { writer.member(ownRecord) }
+            if nameConflict == nil { writer.member(localRecord) }
             guard openExchange(.path(end.nameHash), to: end.address, request: writer.bytes) != nil else { break }
-            check.ways[index].stream = .open
+            check.paths[index].stream = .open
         }
-        check.endTurn(now: time)
+        check.endStep(now: time)
         paths.check = check
     }
 }

@@ -6,12 +6,12 @@ extension GossipMachine {
     private static let silenceMax = Duration.seconds(5)
 
     /// The current ack timeout, scaled by the local health multiplier.
-    private mutating func patience() -> Duration { roundTrips.timeout() * localHealth.multiplier }
+    private mutating func probeTimeout() -> Duration { roundTrips.timeout() * localHealth.multiplier }
 
     /// Probes the next member in the rotation that was silent for a probe period, plus members whose load reports
     /// stopped.
     mutating func probeNext() {
-        agenda.probe = time + settings.probePeriod * localHealth.multiplier
+        timers.probe = time + settings.probePeriod * localHealth.multiplier
         let fresh = time - settings.probePeriod
         let probed = probes.map(\.slot)
         let slot = order.next(in: table, using: &random) { entry in
@@ -20,13 +20,13 @@ extension GossipMachine {
         }
         if let slot {
             if !probed.contains(slot) { startProbe(slot) }
-        } else if !table.living.isEmpty {
+        } else if !table.live.isEmpty {
             localHealth.succeed()
             // This node hears all members, so it is healthy and need not prolong its probe period.
-            agenda.probe = time + settings.probePeriod
+            timers.probe = time + settings.probePeriod
         }
         var started = 0
-        for slot in table.living where started < Self.silentProbesMax {
+        for slot in table.live where started < Self.silentProbesMax {
             guard let lastLoad = table.entries[slot].lastLoad, time - lastLoad < Self.silenceMax,
                 !table.entries[slot].isHeardByPacket(since: fresh), !probes.contains(where: { $0.slot == slot })
             else { continue }
@@ -43,7 +43,7 @@ extension GossipMachine {
             epoch: entry.identity.epoch,
             sequence: nextSequence(),
             sentAt: time,
-            deadline: time + patience()
+            deadline: time + probeTimeout()
         )
         probes.append(probe)
         sendPing(sequence: probe.sequence, to: slot)
@@ -56,7 +56,7 @@ extension GossipMachine {
         var writer = PayloadWriter(limit: settings.payloadMax)
         writer.ping(Ping(sequence: sequence, target: entry.target))
         if entry.state != .alive { writer.member(entry.record(now: time)) }
-        tellNews(&writer, to: slot)
+        piggybackUpdates(&writer, to: slot)
         send(writer, to: entry.address)
     }
 
@@ -71,12 +71,12 @@ extension GossipMachine {
             let probe = probes[index]
             let entry = table.entries[probe.slot]
             if probe.stage == .direct, !entry.isHeardByPacket(since: probe.sentAt) { tryOtherAddresses(of: probe.slot) }
-            if !entry.isLiving || entry.identity.epoch != probe.epoch {
+            if !entry.isLive || entry.identity.epoch != probe.epoch {
                 probes.remove(at: index)
             } else if entry.isHeardByPacket(since: probe.sentAt) {
                 probes.remove(at: index)
                 localHealth.succeed()
-            } else if probe.stage == .direct, !entry.isTCPOnly, askHelpers(index) {
+            } else if probe.stage == .direct, !entry.isTCPOnly, startIndirectProbe(index) {
                 index += 1
             } else if probe.stage != .stream, openStreamProbe(index) {
                 index += 1
@@ -90,10 +90,10 @@ extension GossipMachine {
     /// Asks other members to ping on this node's behalf.
     ///
     /// Returns false if none is available.
-    private mutating func askHelpers(_ index: Int) -> Bool {
+    private mutating func startIndirectProbe(_ index: Int) -> Bool {
         let helpers = helpers(except: probes[index].slot)
         guard !helpers.isEmpty else { return false }
-        let wait = patience() * 2
+        let wait = probeTimeout() * 2
         probes[index].stage = .indirect
         probes[index].deadline = time + wait
         probes[index].helpers = helpers.count
@@ -105,7 +105,7 @@ extension GossipMachine {
         for slot in helpers {
             var writer = PayloadWriter(limit: settings.payloadMax)
             writer.pingRequest(request)
-            tellNews(&writer, to: slot)
+            piggybackUpdates(&writer, to: slot)
             send(writer, to: table.entries[slot].address)
         }
         return true
@@ -120,7 +120,7 @@ extension GossipMachine {
         probes[index].stage = .stream
         probes[index].exchange = id
         // If only TCP reaches the member, there is no other way to probe it, so the exchange gets its whole timeout.
-        let wait = entry.isTCPOnly ? settings.exchangeTimeout : max(patience() * 2, .milliseconds(250))
+        let wait = entry.isTCPOnly ? settings.exchangeTimeout : max(probeTimeout() * 2, .milliseconds(250))
         probes[index].deadline = time + wait
         return true
     }
@@ -137,7 +137,7 @@ extension GossipMachine {
         var writer = PayloadWriter(limit: settings.transferMax)
         writer.streamPing(target)
         if record.state != .alive { writer.member(record) }
-        if taken == nil { writer.member(ownRecord) }
+        if nameConflict == nil { writer.member(localRecord) }
         return openExchange(purpose, to: address ?? record.address, request: writer.bytes)
     }
 
@@ -145,7 +145,7 @@ extension GossipMachine {
     private mutating func fail(_ probe: Probe) {
         localHealth.fail(probe.helpers > 0 ? probe.helpers - probe.nacks : 1)
         let incarnation = table.entries[probe.slot].incarnation
-        accuse(probe.slot, incarnation: incarnation, accuser: ownHash)
+        accuse(probe.slot, incarnation: incarnation, accuser: localHash)
     }
 
     /// Handles the end of a TCP probe.
@@ -155,10 +155,10 @@ extension GossipMachine {
         let index = probes.firstIndex { $0.exchange == id }
         if isAlive {
             // A node whose name is taken gets no indirect probes from others, so it cannot tell packet loss from a blocked path.
-            if !table.entries[slot].isTCPOnly, taken == nil {
+            if !table.entries[slot].isTCPOnly, nameConflict == nil {
                 table.entries[slot].isTCPOnly = true
                 isViewStale = true
-                note(.tcpOnly(table.entries[slot].identity))
+                log(.tcpOnly(table.entries[slot].identity))
             }
             if let index { probes.remove(at: index) }
             localHealth.succeed()
@@ -170,7 +170,7 @@ extension GossipMachine {
 
     /// Handles an ack from the member in slot `sender`, for a direct, indirect or relayed probe.
     mutating func receiveAck(sequence: UInt64, from sender: Int) {
-        if takeLinkAck(sequence, of: sender) { return }
+        if handleLinkAck(sequence, of: sender) { return }
         if let index = probes.firstIndex(where: { $0.sequence == sequence }) {
             let probe = probes[index]
             guard table.entries[probe.slot].identity.epoch == probe.epoch else { return }
@@ -190,8 +190,8 @@ extension GossipMachine {
             guard relayedProbes[index].slot == sender else { return }
             let relayed = relayedProbes.remove(at: index)
             var writer = PayloadWriter(limit: settings.payloadMax)
-            writer.answer(.ack, sequence: relayed.originalSequence)
-            if relayed.isPlaceKnown { news.fill(&writer, limit: newsLimit) }
+            writer.response(.ack, sequence: relayed.originalSequence)
+            if relayed.isAddressKnown { updates.fill(&writer, limit: retransmitLimit) }
             send(writer, to: relayed.requester)
         }
     }
@@ -216,7 +216,7 @@ extension GossipMachine {
                 slot: slot,
                 originalSequence: request.sequence,
                 requester: requester,
-                isPlaceKnown: table.entries[sender].isAt(requester),
+                isAddressKnown: table.entries[sender].hasAddress(requester),
                 nackAt: time + wait * 0.6,
                 deadline: time + wait
             )
@@ -230,7 +230,7 @@ extension GossipMachine {
         for index in relayedProbes.indices where !relayedProbes[index].isNacked && relayedProbes[index].nackAt <= time {
             relayedProbes[index].isNacked = true
             var writer = PayloadWriter(limit: settings.payloadMax)
-            writer.answer(.nack, sequence: relayedProbes[index].originalSequence)
+            writer.response(.nack, sequence: relayedProbes[index].originalSequence)
             send(writer, to: relayedProbes[index].requester)
         }
         let moment = time

@@ -3,13 +3,13 @@ struct MergedChanges: Sendable {
     /// Members whose records changed.
     var slots: [Int] = []
     /// Overrides that were new.
-    var decisions: [BackendOverride] = []
+    var overrides: [BackendOverride] = []
 }
 
 extension GossipMachine {
     /// Whether a record's head shows that the rest is worth decoding.
-    func matters(_ head: MemberRecordHead, from sender: MemberIdentity) -> Bool {
-        guard head.identity.name != own.name, let slot = table.slot(of: head.identity.name) else { return true }
+    func isRelevant(_ head: MemberRecordHead, from sender: MemberIdentity) -> Bool {
+        guard head.identity.name != local.name, let slot = table.slot(of: head.identity.name) else { return true }
         let entry = table.entries[slot]
         guard head.identity.epoch == entry.identity.epoch else { return head.identity.epoch > entry.identity.epoch }
         if head.incarnation != entry.incarnation { return head.incarnation > entry.incarnation }
@@ -17,7 +17,7 @@ extension GossipMachine {
         // member is alive, and addresses that an older release left out.
         return !entry.hasAllAddresses || head.state.rawValue > entry.state.rawValue
             || head.state == .suspect && entry.state == .suspect
-            || head.state.isLiving && entry.state == .dead && head.identity != sender
+            || head.state.isLive && entry.state == .dead && head.identity != sender
     }
 
     /// Merges a member record.
@@ -27,13 +27,13 @@ extension GossipMachine {
     /// Records are ordered by (epoch, incarnation, state), so members that receive the same records agree. The one
     /// exception is that a second-hand record never revives a dead member, which is pinged instead.
     mutating func receive(_ record: MemberRecord, from sender: MemberIdentity, isTransfer: Bool) {
-        guard record.identity.name != own.name else {
-            if record.isClosed, record.identity == own { hearClosed(from: sender) }
-            return takeOwn(record)
+        guard record.identity.name != local.name else {
+            if record.isTCPBlocked, record.identity == local { receiveTCPBlocked(from: sender) }
+            return handleLocalRecord(record)
         }
         let isFirstHand = record.identity == sender
         guard let slot = table.slot(of: record.identity.name) else {
-            return meet(record, isTransfer: isTransfer)
+            return addMember(record, isTransfer: isTransfer)
         }
         let entry = table.entries[slot]
         if record.identity.epoch < entry.identity.epoch { return }
@@ -43,33 +43,33 @@ extension GossipMachine {
         completeAddresses(slot, by: record)
         switch record.state {
         case .alive:
-            if entry.isLiving
+            if entry.isLive
                 ? record.incarnation > entry.incarnation
                 : isFirstHand && record.incarnation > entry.incarnation
             {
                 change(slot, to: record)
                 spread(slot)
             } else if !isFirstHand {
-                ask(record, about: entry)
+                scheduleVerification(record, about: entry)
             }
-        case .suspect: takeSuspect(record, slot)
-        case .dead: takeDead(record, slot, isTransfer: isTransfer)
+        case .suspect: handleSuspect(record, slot)
+        case .dead: handleDead(record, slot, isTransfer: isTransfer)
         case .left:
             guard record.incarnation >= entry.incarnation, entry.state != .left else { return }
             // An operator removed this member on another node, perhaps a partitioned one. It is alive here, so notify
             // it and let it refute.
-            if entry.isLiving, isFarewell(record) { return notify(slot, of: record) }
+            if entry.isLive, isRemovalRecord(record) { return notify(slot, of: record) }
             change(slot, to: record)
             spread(slot)
         }
     }
 
     /// Adds a member whose name is not in the table.
-    private mutating func meet(_ record: MemberRecord, isTransfer: Bool) {
+    private mutating func addMember(_ record: MemberRecord, isTransfer: Bool) {
         if isForgottenElsewhere(record) { return }
         if table.count >= settings.membersMax {
             // A live member takes the place of the one that has been gone for longest.
-            guard record.state.isLiving, let oldest = table.longestGone else { return note(.limitReached("members")) }
+            guard record.state.isLive, let oldest = table.longestGone else { return log(.limitReached("members")) }
             forget(oldest)
         }
         var first = record
@@ -79,7 +79,7 @@ extension GossipMachine {
         }
         let slot = table.add(first, now: time)
         isViewStale = true
-        if record.state.isLiving { note(.memberUp(record.identity)) }
+        if record.state.isLive { log(.memberUp(record.identity)) }
         if record.state == .suspect {
             accuse(slot, incarnation: record.incarnation, accuser: record.accuser)
         } else {
@@ -90,7 +90,7 @@ extension GossipMachine {
     /// Handles a record with a later epoch for a known member.
     private mutating func replace(_ slot: Int, by record: MemberRecord, isFirstHand: Bool) {
         let entry = table.entries[slot]
-        if record.state.isLiving, !entry.isLiving, !isFirstHand { return ask(record, about: entry) }
+        if record.state.isLive, !entry.isLive, !isFirstHand { return scheduleVerification(record, about: entry) }
         var next = record
         if record.state == .suspect {
             next.state = .alive
@@ -101,9 +101,9 @@ extension GossipMachine {
         if record.state == .suspect { accuse(slot, incarnation: record.incarnation, accuser: record.accuser) }
     }
 
-    private mutating func takeSuspect(_ record: MemberRecord, _ slot: Int) {
+    private mutating func handleSuspect(_ record: MemberRecord, _ slot: Int) {
         let entry = table.entries[slot]
-        guard entry.isLiving else { return ask(record, about: entry) }
+        guard entry.isLive else { return scheduleVerification(record, about: entry) }
         guard record.incarnation >= entry.incarnation else { return }
         if entry.isHeard(since: time - settings.probePeriod) {
             // Others do not hear the member, but this node does: it is told of the suspicion, so that it can refute it.
@@ -119,10 +119,10 @@ extension GossipMachine {
         startProbe(slot)
     }
 
-    private mutating func takeDead(_ record: MemberRecord, _ slot: Int, isTransfer: Bool) {
+    private mutating func handleDead(_ record: MemberRecord, _ slot: Int, isTransfer: Bool) {
         let entry = table.entries[slot]
         guard record.incarnation >= entry.incarnation else { return }
-        if !entry.isLiving {
+        if !entry.isLive {
             guard entry.state == .dead, record.incarnation > entry.incarnation else { return }
             change(slot, to: record)
             return spread(slot)
@@ -147,8 +147,8 @@ extension GossipMachine {
     }
 
     /// Schedules a ping to a member that is locally marked dead but that a peer reports as alive.
-    private mutating func ask(_ record: MemberRecord, about entry: MemberEntry) {
-        guard !entry.isLiving, record.state.isLiving else { return }
+    private mutating func scheduleVerification(_ record: MemberRecord, about entry: MemberEntry) {
+        guard !entry.isLive, record.state.isLive else { return }
         let isLater = record.identity.epoch > entry.identity.epoch
         guard
             isLater || record.incarnation > entry.incarnation
@@ -162,8 +162,8 @@ extension GossipMachine {
         let old = table.entries[slot]
         table.update(slot, to: record, now: time)
         let isReplaced = old.identity != record.identity
-        let isMoved = old.advertised != record.address || old.others != table.entries[slot].others
-        if isReplaced || old.state != record.state || isMoved || old.facts != record.facts {
+        let isMoved = old.advertised != record.address || old.alternateAddresses != table.entries[slot].alternateAddresses
+        if isReplaced || old.state != record.state || isMoved || old.metadata != record.metadata {
             isViewStale = true
         }
         if record.state != .suspect || isReplaced {
@@ -171,20 +171,20 @@ extension GossipMachine {
             suspicions.removeAll { $0.slot == slot }
             if suspicions.count < count { rescheduleSuspicions() }
         }
-        if old.isLiving, isReplaced || !record.state.isLiving { effects.append(.gone(old.identity)) }
-        if !record.state.isLiving {
-            if old.isLiving { table.entries[slot].lastLived = time }
-            table.entries[slot].opinions = HealthReportTable()
+        if old.isLive, isReplaced || !record.state.isLive { effects.append(.memberGone(old.identity)) }
+        if !record.state.isLive {
+            if old.isLive { table.entries[slot].lastLiveAt = time }
+            table.entries[slot].healthReports = HealthReportTable()
             table.entries[slot].lastHeard = nil
             table.entries[slot].lastPacket = nil
             table.entries[slot].lastLoad = nil
         }
         switch record.state {
-        case .alive, .suspect: if isReplaced || !old.isLiving { note(.memberUp(record.identity)) }
-        case .dead: if old.isLiving { note(.memberDead(record.identity)) }
-        case .left: if old.isLiving { note(.memberLeft(record.identity)) }
+        case .alive, .suspect: if isReplaced || !old.isLive { log(.memberUp(record.identity)) }
+        case .dead: if old.isLive { log(.memberDead(record.identity)) }
+        case .left: if old.isLive { log(.memberLeft(record.identity)) }
         }
-        if !old.isLiving, record.state.isLiving { synchronize(with: slot) }
+        if !old.isLive, record.state.isLive { synchronize(with: slot) }
     }
 
     /// Forgets a member that is not live.

@@ -9,11 +9,11 @@ struct Rebroadcast: Sendable {
 
 extension GossipMachine {
     /// This node's own record; while its name is taken, that of the node that has the name.
-    var ownRecord: MemberRecord { table.entries[0].record(now: time) }
+    var localRecord: MemberRecord { table.entries[0].record(now: time) }
 
     /// How often an update is sent: `retransmitFactor * ceil(log10(N + 1))`.
-    var newsLimit: Int {
-        settings.retransmitFactor * max(1, Logarithm.decimalCeiling(table.living.count + 2))
+    var retransmitLimit: Int {
+        settings.retransmitFactor * max(1, Logarithm.decimalCeiling(table.live.count + 2))
     }
 
     mutating func nextSequence() -> UInt64 {
@@ -28,11 +28,11 @@ extension GossipMachine {
     }
 
     /// A member's ``GossipProtocol`` number, or the lowest one until it announces its own.
-    func understood(by slot: Int) -> UInt8 { table.entries[slot].protocolNumber ?? GossipProtocol.first }
+    func supportedProtocol(by slot: Int) -> UInt8 { table.entries[slot].protocolNumber ?? GossipProtocol.first }
 
     /// Piggybacks the queued updates that a member supports on a packet.
-    mutating func tellNews(_ writer: inout PayloadWriter, to slot: Int) {
-        news.fill(&writer, limit: newsLimit, for: understood(by: slot))
+    mutating func piggybackUpdates(_ writer: inout PayloadWriter, to slot: Int) {
+        updates.fill(&writer, limit: retransmitLimit, for: supportedProtocol(by: slot))
     }
 
     /// Queues a member's record for gossip.
@@ -42,7 +42,7 @@ extension GossipMachine {
             merged?.slots.append(slot)
             return
         }
-        news.add(
+        updates.add(
             Self.encoded { $0.member(entry.record(now: time)) },
             priority: .membership,
             subject: entry.nameHash,
@@ -70,20 +70,20 @@ extension GossipMachine {
         isForced: Bool = false,
         for number: UInt8 = GossipProtocol.first
     ) {
-        guard life != .idle, broadcasts.allow(at: time) || isForced else { return }
+        guard lifecycle != .idle, broadcasts.allow(at: time) || isForced else { return }
         var writer = PayloadWriter(limit: settings.payloadMax)
         guard writer.append(message: message) else { return }
-        for slot in broadcastTargets() where understood(by: slot) >= number {
+        for slot in broadcastTargets() where supportedProtocol(by: slot) >= number {
             effects.append(.send(payload: writer.bytes, to: table.entries[slot].address))
         }
-        if echoes.count < 8 { echoes.append(Rebroadcast(message: message, protocolNumber: number)) }
+        if rebroadcasts.count < 8 { rebroadcasts.append(Rebroadcast(message: message, protocolNumber: number)) }
     }
 
     /// The live members and the dead ones, which may be alive across a partition.
     ///
     /// A random subset if there are many.
     private mutating func broadcastTargets() -> [Int] {
-        var targets = table.living
+        var targets = table.live
         if table.count > targets.count + 1 {
             for slot in table.sorted where slot > 0 && table.entries[slot].state == .dead { targets.append(slot) }
         }
@@ -95,46 +95,46 @@ extension GossipMachine {
 
     /// Announces this node's current record.
     mutating func announce(isForced: Bool = false) {
-        guard taken == nil, life != .idle else { return }
+        guard nameConflict == nil, lifecycle != .idle else { return }
         spread(0)
-        broadcast(Self.encoded { $0.member(ownRecord) }, isForced: isForced)
+        broadcast(Self.encoded { $0.member(localRecord) }, isForced: isForced)
     }
 
     /// Sends a round of updates to a few random members.
-    mutating func sendNewsRound() {
-        agenda.news = time + settings.newsInterval
-        for slot in randomLiving(settings.newsFanout) where !news.isEmpty {
+    mutating func sendUpdateRound() {
+        timers.updates = time + settings.updateInterval
+        for slot in randomLive(settings.updateFanout) where !updates.isEmpty {
             var writer = PayloadWriter(limit: settings.payloadMax)
-            tellNews(&writer, to: slot)
+            piggybackUpdates(&writer, to: slot)
             send(writer, to: table.entries[slot].address)
         }
     }
 
     /// Picks random member slots for an indirect probe of `excluded`, preferring recently seen members.
     mutating func helpers(except excluded: Int) -> [Int] {
-        let drawn = randomLiving(settings.indirectProbes * 3, except: excluded)
-        let lately = time - settings.probePeriod * 2
-        let heard = drawn.filter { table.entries[$0].isHeard(since: lately) }
-        let others = drawn.filter { !table.entries[$0].isHeard(since: lately) }
+        let drawn = randomLive(settings.indirectProbes * 3, except: excluded)
+        let recently = time - settings.probePeriod * 2
+        let heard = drawn.filter { table.entries[$0].isHeard(since: recently) }
+        let others = drawn.filter { !table.entries[$0].isHeard(since: recently) }
         return Array((heard + others).prefix(settings.indirectProbes))
     }
 
     /// Returns the slots of up to `count` distinct random live members.
-    mutating func randomLiving(_ count: Int, except excluded: Int = 0) -> [Int] {
-        let living = table.living
-        guard living.count > count else { return living.filter { $0 != excluded } }
+    mutating func randomLive(_ count: Int, except excluded: Int = 0) -> [Int] {
+        let live = table.live
+        guard live.count > count else { return live.filter { $0 != excluded } }
         var drawn: [Int] = []
         var tries = 0
         while drawn.count < count, tries < count * 8 {
             tries += 1
-            let slot = living[random.below(living.count)]
+            let slot = live[random.below(live.count)]
             if slot != excluded, !drawn.contains(slot) { drawn.append(slot) }
         }
         return drawn
     }
 
     /// Logs an event, subject to rate limiting.
-    mutating func note(_ note: GossipLogEvent) {
-        if notes.allow(note, at: time) { effects.append(.note(note)) }
+    mutating func log(_ event: GossipLogEvent) {
+        if logLimiter.allow(event, at: time) { effects.append(.log(event)) }
     }
 }

@@ -1,7 +1,7 @@
 /// This node's whole state, for transfers over TCP.
 extension GossipMachine {
     /// The maximum number of health reports in one state transfer message.
-    private static let opinionsPerMessage = 512
+    private static let healthReportsPerMessage = 512
 
     /// Encodes this node's state, truncated to the size limit with priority for member records.
     ///
@@ -21,31 +21,31 @@ extension GossipMachine {
             }
         } else {
             // The receiver needs the sender's record in any case.
-            writer.member(ownRecord)
+            writer.member(localRecord)
         }
-        if sections.contains(.decisions), isWhole {
+        if sections.contains(.overrides), isWhole {
             for kind in BackendOverride.Kind.allCases where kind.protocolNumber <= number {
-                for decision in decisions.all where isWhole && decision.kind == kind {
-                    isWhole = writer.decision(decision, wall: wall)
+                for backendOverride in overrides.all where isWhole && backendOverride.kind == kind {
+                    isWhole = writer.backendOverride(backendOverride, wall: wall)
                 }
             }
         }
-        if sections.contains(.opinions), isWhole {
-            if taken == nil { isWhole = write(ownLoad.opinions(now: time), of: own, &writer) }
-            for slot in table.living where isWhole {
-                let opinions = table.entries[slot].opinions.fresh(now: time, within: opinionLife)
-                isWhole = write(opinions, of: table.entries[slot].identity, &writer)
+        if sections.contains(.healthReports), isWhole {
+            if nameConflict == nil { isWhole = write(localLoad.healthReports(now: time), of: local, &writer) }
+            for slot in table.live where isWhole {
+                let healthReports = table.entries[slot].healthReports.fresh(now: time, within: healthReportTTL)
+                isWhole = write(healthReports, of: table.entries[slot].identity, &writer)
             }
         }
-        if !isWhole { note(.limitReached("size of a transfer")) }
+        if !isWhole { log(.limitReached("size of a transfer")) }
         return writer.bytes
     }
 
-    private func write(_ opinions: [HealthReport], of owner: MemberIdentity, _ writer: inout PayloadWriter) -> Bool {
-        var rest = opinions[...]
+    private func write(_ healthReports: [HealthReport], of owner: MemberIdentity, _ writer: inout PayloadWriter) -> Bool {
+        var rest = healthReports[...]
         while !rest.isEmpty {
-            let chunk = rest.prefix(Self.opinionsPerMessage)
-            guard writer.opinions(Array(chunk), of: owner) else { return false }
+            let chunk = rest.prefix(Self.healthReportsPerMessage)
+            guard writer.healthReports(Array(chunk), of: owner) else { return false }
             rest = rest.dropFirst(chunk.count)
         }
         return true

@@ -2,7 +2,7 @@ extension GossipMachine {
     /// The number of confirmations that reduce the suspicion timeout to its minimum, capped at the number of possible
     /// accusers.
     private var enoughConfirmations: Int {
-        let others = table.living.count { table.entries[$0].state == .alive }
+        let others = table.live.count { table.entries[$0].state == .alive }
         return min(settings.suspicionConfirmations, others)
     }
 
@@ -10,7 +10,7 @@ extension GossipMachine {
     ///
     /// `accuser` is a name hash.
     mutating func accuse(_ slot: Int, incarnation: UInt64, accuser: UInt64) {
-        guard slot > 0, table.entries[slot].isLiving, incarnation >= table.entries[slot].incarnation else { return }
+        guard slot > 0, table.entries[slot].isLive, incarnation >= table.entries[slot].incarnation else { return }
         if incarnation == table.entries[slot].incarnation, table.entries[slot].state == .suspect,
             let index = suspicions.firstIndex(where: { $0.slot == slot })
         {
@@ -20,7 +20,7 @@ extension GossipMachine {
             let identity = table.entries[slot].identity
             var record = table.entries[slot].record(now: time)
             record.state = .suspect
-            if incarnation != record.incarnation { record.others = nil }
+            if incarnation != record.incarnation { record.alternateAddresses = nil }
             record.incarnation = incarnation
             record.accuser = accuser
             change(slot, to: record)
@@ -34,7 +34,7 @@ extension GossipMachine {
                     now: time
                 )
             )
-            note(.memberSuspect(identity, accuser: name(ofHash: accuser)))
+            log(.memberSuspect(identity, accuser: name(ofHash: accuser)))
         }
         spread(slot)
         rescheduleSuspicions()
@@ -66,7 +66,7 @@ extension GossipMachine {
                 change(suspicion.slot, to: record)
             } else {
                 record.state = .dead
-                record.accuser = ownHash
+                record.accuser = localHash
                 change(suspicion.slot, to: record)
                 spread(suspicion.slot)
             }
@@ -77,11 +77,11 @@ extension GossipMachine {
     ///
     /// `accuser` is a name hash.
     mutating func refute(incarnation: UInt64, accuser: UInt64) {
-        var record = ownRecord
+        var record = localRecord
         record.incarnation = min(max(nextIncarnation, incarnation + 1), PayloadFormat.incarnationMax)
         table.update(0, to: record, now: time)
         localHealth.fail()
-        note(.refuted(accuser: name(ofHash: accuser)))
+        log(.refuted(accuser: name(ofHash: accuser)))
         announce()
     }
 

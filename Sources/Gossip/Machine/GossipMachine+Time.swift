@@ -4,28 +4,28 @@ struct GossipTimers: Sendable {
     /// When the next probe is due.
     var probe = Duration.zero
     /// When the next round of updates is due, or nil if none are queued.
-    var news: Duration?
+    var updates: Duration?
     /// When the next digest comparison and housekeeping are due.
     var digest = Duration.zero
     /// When dead members and seeds are pinged next.
-    var revive = Duration.zero
+    var reconnect = Duration.zero
     /// How often dead members and seeds were pinged.
-    var reviveCount = 0
+    var reconnectCount = 0
     /// When the next seeds are contacted.
     ///
     /// Nil while awaiting the last responses, and after joining.
     var join: Duration?
     /// Whether the last join attempt used a non-seed member, which ends a round of attempts.
-    var isMemberAsked = false
+    var didTryMember = false
     /// The last wake-up time requested from the runner.
-    var asked: Duration?
+    var scheduledWake: Duration?
 }
 
 extension GossipMachine {
     /// A timer this late means that the process stalled, so missing acks say nothing about peers.
-    private var pauseMin: Duration { settings.probePeriod * 2 }
+    private var stallThreshold: Duration { settings.probePeriod * 2 }
     /// A timer this late extends all deadlines by the delay.
-    private static let lateMin = Duration.milliseconds(100)
+    private static let lateThreshold = Duration.milliseconds(100)
     /// The minimum time left on any deadline after a late timer, since responses may still be unread.
     private static let lateGrace = Duration.milliseconds(50)
 
@@ -33,11 +33,11 @@ extension GossipMachine {
     mutating func advance(to moment: GossipTime) {
         time = max(moment.monotonic, time)
         wall = moment.wallMilliseconds
-        guard life == .running, let asked = agenda.asked else { return }
-        let late = time - asked
-        if late > pauseMin {
-            recoverFromPause()
-        } else if late > Self.lateMin {
+        guard lifecycle == .running, let scheduledWake = timers.scheduledWake else { return }
+        let late = time - scheduledWake
+        if late > stallThreshold {
+            recoverFromStall()
+        } else if late > Self.lateThreshold {
             let soonest = time + Self.lateGrace
             for index in probes.indices { probes[index].deadline = max(probes[index].deadline + late, soonest) }
             for index in suspicions.indices {
@@ -48,26 +48,26 @@ extension GossipMachine {
 
     /// Runs due work, publishes changes, schedules the next wake-up and returns the effects.
     mutating func finish() -> [GossipEffect] {
-        if life == .running {
+        if lifecycle == .running {
             runDue()
-            scheduleNews()
+            scheduleUpdates()
         }
         publish()
-        if life == .running { askForWake() }
+        if lifecycle == .running { scheduleWake() }
         let done = effects
         effects = []
         return done
     }
 
     /// After a pause of the process all probes and suspicions start again, so that no member is wrongly declared dead.
-    private mutating func recoverFromPause() {
+    private mutating func recoverFromStall() {
         probes = []
         relayedProbes = []
         links.checks = []
         for index in suspicions.indices { suspicions[index].startedAt = time }
         rescheduleSuspicions()
         localHealth.fail()
-        agenda.probe = time + settings.probePeriod
+        timers.probe = time + settings.probePeriod
     }
 
     private mutating func runDue() {
@@ -75,30 +75,30 @@ extension GossipMachine {
         if !relayedProbes.isEmpty { expireRelayedProbes() }
         if !suspicions.isEmpty { expireSuspicions() }
         while let expired = exchanges.takeExpired(now: time) { fail(expired) }
-        if time >= agenda.probe { probeNext() }
+        if time >= timers.probe { probeNext() }
         if let due = verifications.nextDue, due <= time { verify() }
-        if let due = agenda.news, due <= time { sendNewsRound() }
-        decisions.expire(wall: wall)
-        if time >= agenda.digest { compareDigests() }
-        if time >= agenda.revive { reviveNext() }
-        if let due = agenda.join, due <= time { joinNext() }
-        if let due = paths.dueAt, due <= time { continuePaths() }
-        if let due = names.dueAt, due <= time { continueNames() }
+        if let due = timers.updates, due <= time { sendUpdateRound() }
+        overrides.expire(wall: wall)
+        if time >= timers.digest { compareDigests() }
+        if time >= timers.reconnect { reconnectNext() }
+        if let due = timers.join, due <= time { joinNext() }
+        if let due = paths.dueAt, due <= time { advanceConnectivityChecks() }
+        if let due = names.dueAt, due <= time { advanceLookups() }
     }
 
-    private mutating func scheduleNews() {
-        let isWanted = news.leastNumber.map { least in table.living.contains { understood(by: $0) >= least } } ?? false
+    private mutating func scheduleUpdates() {
+        let isWanted = updates.minimumProtocol.map { least in table.live.contains { supportedProtocol(by: $0) >= least } } ?? false
         if !isWanted {
-            agenda.news = nil
-        } else if agenda.news == nil {
-            agenda.news = time + settings.newsInterval * (0.25 + 0.5 * random.fraction())
+            timers.updates = nil
+        } else if timers.updates == nil {
+            timers.updates = time + settings.updateInterval * (0.25 + 0.5 * random.fraction())
         }
     }
 
-    private mutating func askForWake() {
-        var next = min(agenda.probe, agenda.digest, agenda.revive)
-        if let news = agenda.news { next = min(next, news) }
-        if let join = agenda.join { next = min(next, join) }
+    private mutating func scheduleWake() {
+        var next = min(timers.probe, timers.digest, timers.reconnect)
+        if let updates = timers.updates { next = min(next, updates) }
+        if let join = timers.join { next = min(next, join) }
         for probe in probes { next = min(next, probe.deadline) }
         for relayed in relayedProbes { next = min(next, relayed.isNacked ? relayed.deadline : relayed.nackAt) }
         for suspicion in suspicions { next = min(next, suspicion.deadline) }
@@ -106,45 +106,45 @@ extension GossipMachine {
         if let due = exchanges.nextDeadline { next = min(next, due) }
         if let due = paths.dueAt { next = min(next, due) }
         if let due = names.dueAt { next = min(next, due) }
-        if let change = decisions.nextChange {
+        if let change = overrides.nextChange {
             next = min(next, time + .milliseconds(Int64(clamping: change > wall ? change - wall : 0)))
         }
         // All due work is done; waiting at least a millisecond makes sure that the loop cannot spin.
         next = max(next, time + .milliseconds(1))
-        if let asked = agenda.asked, asked == next, asked > time { return }
-        agenda.asked = next
+        if let scheduledWake = timers.scheduledWake, scheduledWake == next, scheduledWake > time { return }
+        timers.scheduledWake = next
         effects.append(.wake(at: next))
     }
 
     /// Publishes the overrides and the view, if they have changed.
     private mutating func publish() {
-        guard life != .idle else { return }
-        publishDecisions()
+        guard lifecycle != .idle else { return }
+        publishOverrides()
         guard isViewStale else { return }
         isViewStale = false
         var members: [ClusterView.Member] = []
         members.reserveCapacity(table.count)
-        for slot in table.sorted where !isFading(slot) {
+        for slot in table.sorted where !isHidden(slot) {
             let entry = table.entries[slot]
             members.append(
                 ClusterView.Member(
                     identity: entry.identity,
                     state: entry.state,
                     address: entry.advertised,
-                    otherAddresses: entry.others,
-                    facts: entry.facts,
+                    otherAddresses: entry.alternateAddresses,
+                    metadata: entry.metadata,
                     isTCPOnly: entry.isTCPOnly,
-                    isParted: links.parted.contains(entry.identity),
-                    blocked: entry.isLiving ? LinkFailure.allCases.filter(entry.link.isBlocked) : [],
+                    isPartitioned: links.partitioned.contains(entry.identity),
+                    blocked: entry.isLive ? LinkFailure.allCases.filter(entry.link.isBlocked) : [],
                     protocolNumber: entry.protocolNumber,
-                    goneSince: entry.isLiving ? nil : entry.since
+                    goneSince: entry.isLive ? nil : entry.since
                 )
             )
         }
         let view = ClusterView(
-            own: own,
+            local: local,
             members: members,
-            decisions: inForce,
+            overrides: activeOverrides,
             commonProtocol: table.commonProtocol
         )
         effects.append(.publish(view))

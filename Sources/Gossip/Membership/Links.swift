@@ -1,7 +1,7 @@
 extension LinkFailure {
     /// After this many failures in a row the traffic counts as blocked: packets are lost now and then, connections hardly ever
     /// fail.
-    fileprivate var failuresMin: Int {
+    fileprivate var failureThreshold: Int {
         switch self {
         case .streams: 3
         case .fullPackets: 5
@@ -17,17 +17,17 @@ struct LinkState: Sendable {
     private var failures: [LinkFailure: Int] = [:]
 
     /// Whether any kind of traffic failed in the last check.
-    var isDoubtful: Bool { !failures.isEmpty }
+    var isFailing: Bool { !failures.isEmpty }
 
     /// Whether this kind of traffic failed in the last check.
-    func isDoubtful(_ fault: LinkFailure) -> Bool { failures[fault] != nil }
+    func isFailing(_ failure: LinkFailure) -> Bool { failures[failure] != nil }
 
     /// Whether this kind of traffic counts as blocked.
-    func isBlocked(_ fault: LinkFailure) -> Bool { failures[fault, default: 0] >= fault.failuresMin }
+    func isBlocked(_ failure: LinkFailure) -> Bool { failures[failure, default: 0] >= failure.failureThreshold }
 
     /// Records whether this type of traffic got through.
-    mutating func note(_ fault: LinkFailure, passes: Bool) {
-        failures[fault] = passes ? nil : min(failures[fault, default: 0] + 1, fault.failuresMin)
+    mutating func record(_ failure: LinkFailure, passes: Bool) {
+        failures[failure] = passes ? nil : min(failures[failure, default: 0] + 1, failure.failureThreshold)
     }
 }
 
@@ -38,27 +38,27 @@ struct LinkCheck: Sendable {
     /// When the packets were sent.
     var startedAt: Duration
     /// The sequence number of the full-size ping.
-    var full: UInt64
+    var fullSequence: UInt64
     /// The sequence number of the small ping, if one was sent.
-    var small: UInt64?
+    var smallSequence: UInt64?
     /// The acknowledged sequence numbers.
-    var answered: Set<UInt64> = []
+    var acked: Set<UInt64> = []
     /// The TCP exchange, until it has ended; nil also when too many exchanges were in progress.
     var exchange: UInt64?
     /// Whether the TCP probe succeeded, or nil if not yet known.
-    var isStreamAnswered: Bool?
+    var isTCPAcked: Bool?
 
     /// The timeout for UDP acks.
-    private static let packetPatience = Duration.seconds(1)
+    private static let packetTimeout = Duration.seconds(1)
 
-    var isFullAnswered: Bool { answered.contains(full) }
+    var isFullAcked: Bool { acked.contains(fullSequence) }
     /// Whether the small packet was acknowledged; nil when there is none.
-    var isSmallAnswered: Bool? { small.map(answered.contains) }
+    var isSmallAcked: Bool? { smallSequence.map(acked.contains) }
 
     /// Whether there is nothing more to wait for.
-    func isOver(at now: Duration, within patience: Duration) -> Bool {
-        let arePacketsOver = isFullAnswered && isSmallAnswered ?? true || now - startedAt >= Self.packetPatience
-        return arePacketsOver && exchange == nil || now - startedAt >= patience
+    func isFinished(at now: Duration, within timeout: Duration) -> Bool {
+        let arePacketsOver = isFullAcked && isSmallAcked ?? true || now - startedAt >= Self.packetTimeout
+        return arePacketsOver && exchange == nil || now - startedAt >= timeout
     }
 }
 
@@ -73,29 +73,29 @@ struct AlternateAddressProbe: Sendable {
 
 /// The running link checks and their findings.
 struct LinkMonitor: Sendable {
-    private static let detoursMax = 64
+    private static let addressProbesMax = 64
     var checks: [LinkCheck] = []
     /// When the last check started.
     var checkedAt: Duration?
     /// Ongoing failures that have been logged, each with the member that it was logged for.
-    var told: [LinkFailure: MemberIdentity] = [:]
+    var reported: [LinkFailure: MemberIdentity] = [:]
     /// Members that have been logged as partitioned from this node.
-    var parted: Set<MemberIdentity> = []
+    var partitioned: Set<MemberIdentity> = []
     /// When a member last reported that it cannot connect to this node.
-    var closedAt: Duration?
+    var tcpBlockedAt: Duration?
     /// When unsolicited packets stopped reaching this node, though replies still do.
-    var unreachedSince: Duration?
+    var unreachableSince: Duration?
     /// The latest pings to addresses that are not in use.
-    private var detours: [AlternateAddressProbe] = []
+    private var addressProbes: [AlternateAddressProbe] = []
 
     /// Remembers a ping to another address; the oldest one is forgotten when there are too many.
     mutating func add(_ detour: AlternateAddressProbe) {
-        if detours.count >= Self.detoursMax { detours.removeFirst() }
-        detours.append(detour)
+        if addressProbes.count >= Self.addressProbesMax { addressProbes.removeFirst() }
+        addressProbes.append(detour)
     }
 
     /// Removes and returns the ping to another address that a member has acknowledged.
-    mutating func takeDetour(_ sequence: UInt64, of slot: Int) -> AlternateAddressProbe? {
-        detours.firstIndex { $0.sequence == sequence && $0.slot == slot }.map { detours.remove(at: $0) }
+    mutating func takeAddressProbe(_ sequence: UInt64, of slot: Int) -> AlternateAddressProbe? {
+        addressProbes.firstIndex { $0.sequence == sequence && $0.slot == slot }.map { addressProbes.remove(at: $0) }
     }
 }

@@ -1,18 +1,18 @@
 extension MemberEntry {
     /// All addresses that the member advertises, first the one that older releases use.
-    var addresses: [PeerAddress] { [advertised] + others.filter { !$0.isSamePlace(as: advertised) } }
+    var addresses: [PeerAddress] { [advertised] + alternateAddresses.filter { !$0.isSameEndpoint(as: advertised) } }
 
     /// Whether ``alternateAddresses`` comes from the same announcement as the rest of the record.
-    var hasAllAddresses: Bool { othersToldAt == incarnation }
+    var hasAllAddresses: Bool { addressesIncarnation == incarnation }
 
-    func isAt(_ address: PeerAddress) -> Bool {
-        address.isSamePlace(as: advertised) || others.contains { address.isSamePlace(as: $0) }
+    func hasAddress(_ address: PeerAddress) -> Bool {
+        address.isSameEndpoint(as: advertised) || alternateAddresses.contains { address.isSameEndpoint(as: $0) }
     }
 
     /// The address for an attempt with this number, so that attempts rotate among the addresses that this node can send to.
-    func address(in turn: Int, _ versions: IPVersions) -> PeerAddress {
-        let reachable = addresses.filter(versions.reach)
-        return reachable.isEmpty ? advertised : reachable[turn % reachable.count]
+    func address(in attempt: Int, _ versions: IPVersions) -> PeerAddress {
+        let reachable = addresses.filter(versions.canReach)
+        return reachable.isEmpty ? advertised : reachable[attempt % reachable.count]
     }
 
     /// Updates the addresses from a record with the member's current epoch.
@@ -21,11 +21,11 @@ extension MemberEntry {
     /// known ones are kept: they are probably right, and the member will announce them.
     mutating func use(addressesOf record: MemberRecord, versions: IPVersions) {
         advertised = record.address
-        if let told = record.others {
-            others = told
-            othersToldAt = record.incarnation
+        if let announced = record.alternateAddresses {
+            alternateAddresses = announced
+            addressesIncarnation = record.incarnation
         }
-        let same = addresses.first { $0.isSamePlace(as: address) }
-        if let same, versions.reach(same) { address = same } else { address = self.address(in: 0, versions) }
+        let same = addresses.first { $0.isSameEndpoint(as: address) }
+        if let same, versions.canReach(same) { address = same } else { address = self.address(in: 0, versions) }
     }
 }

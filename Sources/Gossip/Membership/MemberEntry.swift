@@ -9,10 +9,10 @@ struct MemberEntry: Sendable {
     /// The advertised address that this node currently sends to.
     var address: PeerAddress
     var advertised: PeerAddress
-    var others: [PeerAddress] = []
+    var alternateAddresses: [PeerAddress] = []
     /// The incarnation of the record that supplied ``alternateAddresses``, if any.
-    var othersToldAt: UInt64?
-    var facts: MemberMetadata
+    var addressesIncarnation: UInt64?
+    var metadata: MemberMetadata
     /// The member's ``GossipProtocol`` number, or nil until it announces one.
     var protocolNumber: UInt8?
     var isTCPOnly = false
@@ -25,7 +25,7 @@ struct MemberEntry: Sendable {
     /// When the member was last live.
     ///
     /// Nil while it is live, or if this node never saw it live.
-    var lastLived: Duration?
+    var lastLiveAt: Duration?
     /// When the last direct UDP packet arrived from the member, which proves that UDP works in this direction.
     var lastPacket: Duration?
     /// When the last direct load report arrived.
@@ -37,12 +37,12 @@ struct MemberEntry: Sendable {
     /// Hashes of the bucket usage received in that tick.
     ///
     /// Usage is additive, so relayed duplicates must be detected.
-    var bucketUsesHeard: [UInt64] = []
+    var seenBucketUses: [UInt64] = []
     /// The earliest time to resend the member an accusation against it.
     var nextAccusation = Duration.zero
     /// Which types of traffic reach the member.
     var link = LinkState()
-    var opinions = HealthReportTable()
+    var healthReports = HealthReportTable()
     /// This entry's contribution to the table's digest.
     var digestPart: UInt64 = 0
     /// Whether the slot is free, since the member was forgotten.
@@ -58,13 +58,13 @@ struct MemberEntry: Sendable {
         state = record.state
         address = record.address
         advertised = record.address
-        facts = record.facts
+        metadata = record.metadata
         accuser = record.accuser
-        since = record.state.isLiving ? now : now - .seconds(Int64(clamping: record.ageSeconds))
+        since = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
         use(addressesOf: record, versions: versions)
     }
 
-    var isLiving: Bool { state.isLiving && !isForgotten }
+    var isLive: Bool { state.isLive && !isForgotten }
 
     /// The record to send to others now.
     func record(now: Duration) -> MemberRecord {
@@ -73,10 +73,10 @@ struct MemberEntry: Sendable {
             incarnation: incarnation,
             state: state,
             address: advertised,
-            others: hasAllAddresses ? others : nil,
-            facts: facts,
+            alternateAddresses: hasAllAddresses ? alternateAddresses : nil,
+            metadata: metadata,
             accuser: state == .suspect || state == .dead ? accuser : 0,
-            ageSeconds: state.isLiving ? 0 : (now - since).wholeMilliseconds / 1_000
+            ageSeconds: state.isLive ? 0 : (now - since).wholeMilliseconds / 1_000
         )
     }
 
@@ -96,5 +96,5 @@ struct MemberEntry: Sendable {
 }
 
 extension MemberState {
-    var isLiving: Bool { self == .alive || self == .suspect }
+    var isLive: Bool { self == .alive || self == .suspect }
 }

@@ -6,7 +6,7 @@ struct MemberTable: Sendable {
     enum SenderStatus: Sendable, Equatable {
         /// No member has the name.
         case unknown
-        case living(Int)
+        case live(Int)
         /// The sender is dead or has left.
         case gone(Int)
         /// The sender's epoch is older than the known one.
@@ -20,9 +20,9 @@ struct MemberTable: Sendable {
     /// Slots of purged members are reused.
     var entries: [MemberEntry]
     /// Slots of the live members, without the node's own.
-    private(set) var living: [Int] = []
+    private(set) var live: [Int] = []
     /// Changes whenever ``living`` does.
-    private(set) var livingVersion: UInt64 = 0
+    private(set) var liveVersion: UInt64 = 0
     /// A hash over all records that does not depend on their order; a suspect counts as alive.
     private(set) var digest: UInt64 = 0
     /// The slots, sorted by member name.
@@ -33,11 +33,11 @@ struct MemberTable: Sendable {
     let versions: IPVersions
 
     /// Creates a table that contains only this node.
-    init(own: MemberRecord, versions: IPVersions) {
+    init(local: MemberRecord, versions: IPVersions) {
         self.versions = versions
-        entries = [MemberEntry(own, now: .zero, versions: versions)]
-        entries[0].protocolNumber = GossipProtocol.own
-        slots = [own.identity.name: 0]
+        entries = [MemberEntry(local, now: .zero, versions: versions)]
+        entries[0].protocolNumber = GossipProtocol.current
+        slots = [local.identity.name: 0]
         refresh(0)
     }
 
@@ -46,15 +46,15 @@ struct MemberTable: Sendable {
 
     /// The lowest protocol number of this node and all live members; see ``GossipProtocol``.
     var commonProtocol: UInt8 {
-        living.reduce(GossipProtocol.own) { min($0, entries[$1].protocolNumber ?? GossipProtocol.first) }
+        live.reduce(GossipProtocol.current) { min($0, entries[$1].protocolNumber ?? GossipProtocol.first) }
     }
 
     func slot(of name: String) -> Int? { slots[name] }
 
-    func standing(of sender: MemberIdentity) -> SenderStatus {
+    func status(of sender: MemberIdentity) -> SenderStatus {
         guard let slot = slots[sender.name] else { return .unknown }
         let epoch = entries[slot].identity.epoch
-        if epoch == sender.epoch { return entries[slot].isLiving ? .living(slot) : .gone(slot) }
+        if epoch == sender.epoch { return entries[slot].isLive ? .live(slot) : .gone(slot) }
         return epoch > sender.epoch ? .outdated(slot) : .newer
     }
 
@@ -94,13 +94,13 @@ struct MemberTable: Sendable {
         } else {
             entries[slot].incarnation = record.incarnation
             entries[slot].use(addressesOf: record, versions: versions)
-            entries[slot].facts = record.facts
+            entries[slot].metadata = record.metadata
             entries[slot].accuser = record.accuser
             if old.state != record.state {
-                entries[slot].since = record.state.isLiving ? now : now - .seconds(Int64(clamping: record.ageSeconds))
+                entries[slot].since = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
                 entries[slot].state = record.state
             }
-            if !record.state.isLiving { entries[slot].isTCPOnly = false }
+            if !record.state.isLive { entries[slot].isTCPOnly = false }
         }
         refresh(slot)
     }
@@ -112,15 +112,15 @@ struct MemberTable: Sendable {
         digest &-= entries[slot].digestPart
         entries[slot].digestPart = 0
         entries[slot].isForgotten = true
-        entries[slot].opinions = HealthReportTable()
+        entries[slot].healthReports = HealthReportTable()
         slots[name] = nil
         sorted.removeAll { $0 == slot }
         free.append(slot)
-        setLiving(slot, false)
+        setLive(slot, false)
     }
 
     /// Slots of members that are dead or have left.
-    var gone: [Int] { sorted.filter { !entries[$0].isLiving } }
+    var gone: [Int] { sorted.filter { !entries[$0].isLive } }
 
     /// The member that has been dead or gone for longest.
     var longestGone: Int? { gone.filter { $0 > 0 }.min { entries[$0].since < entries[$1].since } }
@@ -133,18 +133,18 @@ struct MemberTable: Sendable {
         part = HashMixer.combine(part, entry.incarnation &<< 2 | phase)
         digest = digest &- entry.digestPart &+ part
         entries[slot].digestPart = part
-        setLiving(slot, entry.isLiving)
+        setLive(slot, entry.isLive)
     }
 
-    private mutating func setLiving(_ slot: Int, _ isLiving: Bool) {
+    private mutating func setLive(_ slot: Int, _ isLive: Bool) {
         guard slot > 0 else { return }
-        let index = living.firstIndex(of: slot)
-        if isLiving, index == nil {
-            living.append(slot)
-            livingVersion &+= 1
-        } else if !isLiving, let index {
-            living.remove(at: index)
-            livingVersion &+= 1
+        let index = live.firstIndex(of: slot)
+        if isLive, index == nil {
+            live.append(slot)
+            liveVersion &+= 1
+        } else if !isLive, let index {
+            live.remove(at: index)
+            liveVersion &+= 1
         }
     }
 

@@ -40,7 +40,7 @@ struct RelayedProbe: Sendable {
     var originalSequence: UInt64
     var requester: PeerAddress
     /// Whether the requesting member is known at that address, so that the response may be longer than the request.
-    var isPlaceKnown: Bool
+    var isAddressKnown: Bool
     /// When to send a nack.
     var nackAt: Duration
     /// Whether the nack was sent.

@@ -14,11 +14,11 @@ struct ProbeOrder: Sendable {
         where isWanted: (MemberEntry) -> Bool
     ) -> Int? {
         var looked = 0
-        let total = table.living.count
-        if version != table.livingVersion { update(table, using: &random) }
+        let total = table.live.count
+        if version != table.liveVersion { update(table, using: &random) }
         while looked < total {
             if cursor >= order.count {
-                order = table.living.shuffled(using: &random)
+                order = table.live.shuffled(using: &random)
                 cursor = 0
             }
             let slot = order[cursor]
@@ -31,10 +31,10 @@ struct ProbeOrder: Sendable {
 
     /// Removes members that are gone, and inserts new ones at random positions in the rest of the round.
     private mutating func update(_ table: MemberTable, using random: inout SeededGenerator) {
-        version = table.livingVersion
-        var rest = order[min(cursor, order.count)...].filter { table.entries[$0].isLiving }
+        version = table.liveVersion
+        var rest = order[min(cursor, order.count)...].filter { table.entries[$0].isLive }
         let known = Set(order)
-        for slot in table.living where !known.contains(slot) {
+        for slot in table.live where !known.contains(slot) {
             rest.insert(slot, at: random.below(rest.count + 1))
         }
         order = rest

@@ -12,9 +12,9 @@ struct LivenessVerifications: Sendable {
 
     private static let capacity = 128
     private static let triesMax = 3
-    private static let atOnce = 8
-    private static let spread = Duration.milliseconds(50)
-    private static let pause = Duration.milliseconds(400)
+    private static let batchSize = 8
+    private static let batchInterval = Duration.milliseconds(50)
+    private static let retryDelay = Duration.milliseconds(400)
     private var items: [Item] = []
 
     /// The number of members to ping.
@@ -30,7 +30,7 @@ struct LivenessVerifications: Sendable {
             return
         }
         guard items.count < Self.capacity else { return }
-        let dueAt = now + Self.spread * (items.count / Self.atOnce)
+        let dueAt = now + Self.batchInterval * (items.count / Self.batchSize)
         items.append(Item(identity: identity, address: address, dueAt: dueAt))
     }
 
@@ -40,7 +40,7 @@ struct LivenessVerifications: Sendable {
         var taken: [Item] = []
         for index in items.indices where items[index].dueAt <= now {
             items[index].tries += 1
-            items[index].dueAt = now + Self.pause
+            items[index].dueAt = now + Self.retryDelay
             taken.append(items[index])
         }
         return taken

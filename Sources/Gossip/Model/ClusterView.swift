@@ -6,11 +6,11 @@ package struct ClusterView: Sendable, Equatable {
         /// The member's primary gossip address.
         package var address: PeerAddress
         package var otherAddresses: [PeerAddress]
-        package var facts: MemberMetadata
+        package var metadata: MemberMetadata
         /// Whether the member is reachable only over TCP, which suggests that UDP is blocked.
         package var isTCPOnly: Bool
         /// Whether this node cannot reach the member over UDP or TCP, though other members can.
-        package var isParted: Bool
+        package var isPartitioned: Bool
         /// The types of traffic that do not reach the member.
         package var blocked: [LinkFailure]
         /// The member's ``GossipProtocol`` number, or nil until it announces one.
@@ -23,9 +23,9 @@ package struct ClusterView: Sendable, Equatable {
             state: MemberState,
             address: PeerAddress,
             otherAddresses: [PeerAddress] = [],
-            facts: MemberMetadata,
+            metadata: MemberMetadata,
             isTCPOnly: Bool = false,
-            isParted: Bool = false,
+            isPartitioned: Bool = false,
             blocked: [LinkFailure] = [],
             protocolNumber: UInt8? = nil,
             goneSince: Duration? = nil
@@ -34,41 +34,41 @@ package struct ClusterView: Sendable, Equatable {
             self.state = state
             self.address = address
             self.otherAddresses = otherAddresses
-            self.facts = facts
+            self.metadata = metadata
             self.isTCPOnly = isTCPOnly
-            self.isParted = isParted
+            self.isPartitioned = isPartitioned
             self.blocked = blocked
             self.protocolNumber = protocolNumber
             self.goneSince = goneSince
         }
 
         /// Whether the member is alive or suspect.
-        package var isLiving: Bool { state == .alive || state == .suspect }
+        package var isLive: Bool { state == .alive || state == .suspect }
     }
 
     /// The node whose view this is.
-    package var own: MemberIdentity
+    package var local: MemberIdentity
     /// All known members, including this node, one per name and sorted by identity.
     ///
     /// Members about to be purged are omitted.
     package var members: [Member]
     /// The active overrides, sorted by subject.
-    package var decisions: [BackendOverride]
+    package var overrides: [BackendOverride]
     /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
     package var commonProtocol: UInt8
 
     package init(
-        own: MemberIdentity,
+        local: MemberIdentity,
         members: [Member],
-        decisions: [BackendOverride],
+        overrides: [BackendOverride],
         commonProtocol: UInt8 = GossipProtocol.first
     ) {
-        self.own = own
+        self.local = local
         self.members = members
-        self.decisions = decisions
+        self.overrides = overrides
         self.commonProtocol = commonProtocol
     }
 
     /// The live members, the node itself included.
-    package var living: [Member] { members.filter(\.isLiving) }
+    package var live: [Member] { members.filter(\.isLive) }
 }

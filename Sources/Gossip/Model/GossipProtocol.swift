@@ -12,7 +12,7 @@ package enum GossipProtocol {
     ///
     /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
     /// certificate sharing and peer queries, and 7 peer queries with a topic.
-    package static let own: UInt8 = 7
+    package static let current: UInt8 = 7
     /// The first version that supports connectivity surveys.
     static let paths: UInt8 = 3
     /// The first version that supports ``BackendOverride/Kind/addition``.

@@ -9,5 +9,5 @@ package struct IPVersions: OptionSet, Sendable, Equatable {
         self.rawValue = rawValue
     }
 
-    package func reach(_ address: PeerAddress) -> Bool { contains(address.bytes.count == 4 ? .v4 : .v6) }
+    package func canReach(_ address: PeerAddress) -> Bool { contains(address.bytes.count == 4 ? .v4 : .v6) }
 }

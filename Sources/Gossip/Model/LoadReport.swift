@@ -45,20 +45,20 @@ package struct LoadReport: Sendable, Equatable {
         /// The client's connections at this member, capped at ``countMax``.
         package var count: UInt32
         /// Whether the member requests the other members' counts.
-        package var asks: Bool
+        package var wantsCounts: Bool
 
         /// The highest count on the wire, which exceeds any limit.
         package static let countMax: UInt32 = 1 << 24
 
-        package init(key: ClientCountKey, count: UInt32, asks: Bool) {
+        package init(key: ClientCountKey, count: UInt32, wantsCounts: Bool) {
             self.key = key
             self.count = min(count, Self.countMax)
-            self.asks = asks
+            self.wantsCounts = wantsCounts
         }
     }
 
     /// The minimum time for which a reachable member keeps reporting a backend after removing it.
-    package static let farewellTime = Duration.milliseconds(800) * (RollingUpdateTable.farewellsMax - 1)
+    package static let removedBackendReportTime = Duration.milliseconds(800) * (RollingUpdateTable.zerosSentMax - 1)
 
     /// In-flight counts by backend.
     package var counts: [BackendCount]

@@ -2,11 +2,11 @@
 package struct ConnectivitySurveyResult: Sendable, Equatable {
     package enum ResponseStatus: String, Sendable, Equatable {
         /// The member reported its connectivity.
-        case told
+        case responded = "told"
         /// The member's release does not support surveys.
-        case older
+        case unsupported = "older"
         /// The member was unreachable over TCP or timed out.
-        case silent
+        case unreachable = "silent"
     }
 
     /// A member that was both queried and probed in the survey.
@@ -17,8 +17,8 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
         /// Whether the member is live.
         ///
         /// Recently dead members are surveyed too, since they may only be unreachable.
-        package var isLiving: Bool
-        package var answer: ResponseStatus
+        package var isLive: Bool
+        package var status: ResponseStatus
     }
 
     /// The network path from one member to another.
@@ -38,5 +38,5 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
     /// The number of paths on which both UDP and TCP work.
     package var passing: Int
     /// The failed or undetermined paths from members that responded.
-    package var faults: [Path]
+    package var failures: [Path]
 }

@@ -4,27 +4,27 @@
 /// Names that remain unresolved are sent to other members.
 struct PeerResolver: Sendable {
     /// The number of members queried concurrently.
-    static let membersAtOnce = 3
+    static let concurrentMembers = 3
     /// The maximum number of members queried for one name.
     private static let membersMax = 9
     /// The maximum number of names per request.
     private static let questionsMax = 1_024
     /// How long names are collected before the first member is asked.
-    private static let gathering = Duration.milliseconds(10)
+    private static let batchDelay = Duration.milliseconds(10)
     /// How long to wait before querying other members.
     ///
     /// If none are left, outstanding answers are still awaited.
-    private static let patience = Duration.seconds(1)
+    private static let timeout = Duration.seconds(1)
 
     /// The questions of the current search, each with the most recent answer so far.
     private var open: [(question: PeerLookupResult.Question, best: PeerLookupResult?)] = []
     private var waiting: [PeerLookupResult.Question] = []
     /// Hashes of the names of the members that were asked in the current search.
-    private var asked: Set<UInt64> = []
+    private var queried: Set<UInt64> = []
     /// The queried members that have not responded yet.
     private var pending: Set<UInt64> = []
     /// The number of the current search, by which late answers to earlier ones are recognized.
-    private(set) var number = 0
+    private(set) var searchID = 0
     /// When the next step is due; nil when there is nothing to do, or only an answer to wait for.
     private(set) var dueAt: Duration?
 
@@ -34,39 +34,39 @@ struct PeerResolver: Sendable {
     mutating func add(_ question: PeerLookupResult.Question, now: Duration) {
         guard !waiting.contains(question), !open.contains(where: { $0.question == question }) else { return }
         waiting.append(question)
-        if dueAt == nil { dueAt = now + Self.gathering }
+        if dueAt == nil { dueAt = now + Self.batchDelay }
     }
 
     /// Removes the questions that have an answer; when none is left, begins the next search.
     ///
     /// - Returns: These questions, each with its most recent answer.
-    mutating func takeFound() -> [(question: PeerLookupResult.Question, list: PeerLookupResult)] {
+    mutating func takeResolved() -> [(question: PeerLookupResult.Question, list: PeerLookupResult)] {
         let found = open.compactMap { item in item.best.map { (question: item.question, list: $0) } }
         open.removeAll { $0.best != nil }
         if open.isEmpty {
             open = waiting.prefix(Self.questionsMax).map { ($0, nil) }
             waiting.removeFirst(open.count)
-            (asked, pending) = ([], [])
-            number += 1
+            (queried, pending) = ([], [])
+            searchID += 1
         }
         dueAt = nil
         return found
     }
 
-    func mayAsk(_ member: UInt64) -> Bool { asked.count < Self.membersMax && !asked.contains(member) }
+    func canQuery(_ member: UInt64) -> Bool { queried.count < Self.membersMax && !queried.contains(member) }
 
     /// Records that a member was asked in the current search.
-    mutating func ask(_ member: UInt64, now: Duration) {
-        asked.insert(member)
+    mutating func markQueried(_ member: UInt64, now: Duration) {
+        queried.insert(member)
         pending.insert(member)
-        dueAt = now + Self.patience
+        dueAt = now + Self.timeout
     }
 
     /// Records a member's answers to a search.
     ///
     /// `member` is a name hash, and `lists` is empty if the request failed.
-    mutating func receive(_ lists: [PeerLookupResult.Question: PeerLookupResult], of member: UInt64, in number: Int, now: Duration) {
-        guard number == self.number, pending.remove(member) != nil else { return }
+    mutating func receive(_ lists: [PeerLookupResult.Question: PeerLookupResult], of member: UInt64, in searchID: Int, now: Duration) {
+        guard searchID == self.searchID, pending.remove(member) != nil else { return }
         for index in open.indices {
             guard let list = lists[open[index].question] else { continue }
             if open[index].best.map({ list.age < $0.age }) ?? true { open[index].best = list }

@@ -7,7 +7,7 @@ struct GossipUpdateQueue: Sendable {
     /// A lower priority never displaces a higher one.
     enum Priority: UInt8, Sendable {
         case membership = 0
-        case decision = 1
+        case backendOverride = 1
     }
 
     private struct Item: Sendable {
@@ -25,7 +25,7 @@ struct GossipUpdateQueue: Sendable {
     var isEmpty: Bool { items.isEmpty }
     var count: Int { items.count }
     /// The lowest ``GossipProtocol`` number that any queued update requires, or nil if the queue is empty.
-    var leastNumber: UInt8? { items.lazy.map(\.protocolNumber).min() }
+    var minimumProtocol: UInt8? { items.lazy.map(\.protocolNumber).min() }
 
     /// Queues an update, replacing older ones on the same subject.
     ///
@@ -46,7 +46,7 @@ struct GossipUpdateQueue: Sendable {
             $0.priority == priority && $0.subject == subject
                 && (variant == 0 || $0.variant == variant || $0.variant == 0)
         }
-        if items.count >= Self.capacity, let worst = worst() { items.remove(at: worst) }
+        if items.count >= Self.capacity, let evictionCandidate = evictionCandidate() { items.remove(at: evictionCandidate) }
         items.append(
             Item(priority: priority, subject: subject, variant: variant, message: message, protocolNumber: number)
         )
@@ -61,7 +61,7 @@ struct GossipUpdateQueue: Sendable {
         for number: UInt8 = GossipProtocol.first
     ) {
         guard !items.isEmpty else { return }
-        let last = writer.bytes.count + min(room, writer.room)
+        let last = writer.bytes.count + min(room, writer.writableBytes)
         var isSpent = false
         for index in order() where items[index].protocolNumber <= number {
             guard writer.bytes.count + items[index].message.count <= last else { continue }
@@ -83,7 +83,7 @@ struct GossipUpdateQueue: Sendable {
         }
     }
 
-    private func worst() -> Int? {
+    private func evictionCandidate() -> Int? {
         items.indices.max { one, other in
             items[one].priority == items[other].priority
                 ? items[one].sent < items[other].sent

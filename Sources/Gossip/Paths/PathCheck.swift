@@ -9,10 +9,10 @@ struct ConnectivityCheck: Sendable {
             /// Waiting for the response.
             case open
             /// Succeeded or failed.
-            case over
+            case finished
         }
 
-        let end: ConnectivityPeer
+        let peer: ConnectivityPeer
         var result = ConnectivityResult()
         /// The sequence numbers of the pings sent.
         var pings: [UInt64] = []
@@ -24,22 +24,22 @@ struct ConnectivityCheck: Sendable {
     /// Pings without a response after which UDP counts as blocked: packet loss alone sometimes causes three in a row.
     private static let pingsMax = 4
     /// The interval between pings to one member, and the timeout of the last one.
-    private static let pingPause = Duration.milliseconds(300)
+    private static let pingInterval = Duration.milliseconds(300)
     /// The most pings sent in one step.
-    private static let pingsAtOnce = 32
+    private static let pingsPerStep = 32
     /// The maximum number of concurrent TCP probes.
     private static let streamsMax = 6
     /// The time between two steps.
-    private static let pace = Duration.milliseconds(50)
+    private static let stepInterval = Duration.milliseconds(50)
     /// The time after which the check ends; what was not found out by then stays unknown.
-    private static let patience = Duration.seconds(10)
+    private static let timeout = Duration.seconds(10)
     /// The maximum number of surveys that share one check.
     private static let surveysMax = 16
 
     /// The IDs of the surveys that this check serves.
     private var surveys: [UInt64]
     /// The paths to the members.
-    var ways: [Path]
+    var paths: [Path]
     private let deadline: Duration
     /// When the next step is due; nil once the check is over.
     private(set) var dueAt: Duration?
@@ -47,20 +47,20 @@ struct ConnectivityCheck: Sendable {
     /// Starts probing `members` for the survey with the given ID.
     init(for survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
         surveys = [survey]
-        ways = members.map { Path(end: $0) }
-        deadline = now + Self.patience
+        paths = members.map { Path(peer: $0) }
+        deadline = now + Self.timeout
         dueAt = now
     }
 
     /// The results so far.
-    var answer: ConnectivityResponse {
-        ConnectivityResponse(isOver: dueAt == nil, entries: ways.map { .init(name: $0.end.nameHash, result: $0.result) })
+    var response: ConnectivityResponse {
+        ConnectivityResponse(isFinished: dueAt == nil, entries: paths.map { .init(name: $0.peer.nameHash, result: $0.result) })
     }
 
     /// Whether this check serves a survey.
     ///
     /// A running check adopts every new survey.
-    mutating func answers(_ survey: UInt64) -> Bool {
+    mutating func serves(_ survey: UInt64) -> Bool {
         if surveys.contains(survey) { return true }
         guard dueAt != nil else { return false }
         if surveys.count < Self.surveysMax { surveys.append(survey) }
@@ -71,11 +71,11 @@ struct ConnectivityCheck: Sendable {
     /// ping.
     mutating func takePings(now: Duration) -> [Int] {
         var due: [Int] = []
-        for index in ways.indices where ways[index].result.udp == nil && ways[index].nextPing <= now {
-            if ways[index].pings.count >= Self.pingsMax {
-                ways[index].result.udp = false
-            } else if due.count < Self.pingsAtOnce {
-                ways[index].nextPing = now + Self.pingPause
+        for index in paths.indices where paths[index].result.udp == nil && paths[index].nextPing <= now {
+            if paths[index].pings.count >= Self.pingsMax {
+                paths[index].result.udp = false
+            } else if due.count < Self.pingsPerStep {
+                paths[index].nextPing = now + Self.pingInterval
                 due.append(index)
             }
         }
@@ -84,27 +84,27 @@ struct ConnectivityCheck: Sendable {
 
     /// The index of the next path to send a TCP probe on; nil while enough are in progress.
     var nextStream: Int? {
-        guard ways.count(where: { $0.stream == .open }) < Self.streamsMax else { return nil }
-        return ways.firstIndex { $0.stream == .none }
+        guard paths.count(where: { $0.stream == .open }) < Self.streamsMax else { return nil }
+        return paths.firstIndex { $0.stream == .none }
     }
 
     /// Schedules the next step, or ends the check.
-    mutating func endTurn(now: Duration) {
-        let isKnown = ways.allSatisfy { $0.result.udp != nil && $0.result.tcp != nil }
-        dueAt = isKnown || now >= deadline ? nil : min(now + Self.pace, deadline)
+    mutating func endStep(now: Duration) {
+        let isKnown = paths.allSatisfy { $0.result.udp != nil && $0.result.tcp != nil }
+        dueAt = isKnown || now >= deadline ? nil : min(now + Self.stepInterval, deadline)
     }
 
     /// Handles an ack and returns whether it belongs to this check.
-    mutating func takeAck(_ sequence: UInt64, of sender: MemberIdentity) -> Bool {
-        let index = ways.firstIndex { $0.end.name == sender.name && $0.pings.contains(sequence) }
+    mutating func handleAck(_ sequence: UInt64, of sender: MemberIdentity) -> Bool {
+        let index = paths.firstIndex { $0.peer.name == sender.name && $0.pings.contains(sequence) }
         guard let index else { return false }
-        ways[index].result.udp = true
+        paths[index].result.udp = true
         return true
     }
 
     mutating func endStream(to name: UInt64, passes: Bool) {
-        guard let index = ways.firstIndex(where: { $0.end.nameHash == name && $0.stream == .open }) else { return }
-        ways[index].stream = .over
-        ways[index].result.tcp = passes
+        guard let index = paths.firstIndex(where: { $0.peer.nameHash == name && $0.stream == .open }) else { return }
+        paths[index].stream = .finished
+        paths[index].result.tcp = passes
     }
 }

@@ -4,18 +4,18 @@ struct ConnectivityPeer: Sendable {
     let target: Ping.Target
     /// The address that this node sends to.
     let address: PeerAddress
-    let isLiving: Bool
+    let isLive: Bool
     /// Whether the member's release supports surveys.
     ///
     /// Assumed true while its protocol number is unknown.
-    let canTell: Bool
+    let supportsSurveys: Bool
 
     init(_ entry: MemberEntry) {
         name = entry.identity.name
         target = entry.target
         address = entry.address
-        isLiving = entry.isLiving
-        canTell = entry.protocolNumber.map { $0 >= GossipProtocol.paths } ?? true
+        isLive = entry.isLive
+        supportsSurveys = entry.protocolNumber.map { $0 >= GossipProtocol.paths } ?? true
     }
 
     /// The hash of its name, which identifies it in requests and responses.

@@ -20,7 +20,7 @@ package struct ClusterKey: Sendable, Equatable {
     /// Generates a key file line of 44 base64 characters.
     ///
     /// `generator` must be cryptographically secure.
-    package static func newText(using generator: inout some RandomNumberGenerator) -> String {
+    package static func generateBase64(using generator: inout some RandomNumberGenerator) -> String {
         let words = (0..<byteCount / 8).map { _ in generator.next() }
         return Base64.text(of: words.flatMap { word in (0..<8).map { UInt8(truncatingIfNeeded: word >> ($0 * 8)) } })
     }

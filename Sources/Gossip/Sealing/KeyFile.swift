@@ -10,33 +10,33 @@ package enum KeyFile {
     /// `file` is the name used in error messages.
     package static func read(_ bytes: [UInt8], file: String) throws(KeyFileError) -> KeyRing {
         guard bytes.count <= sizeMax else {
-            throw KeyFileError(file: file, faults: [.init(line: nil, problem: .tooLarge)])
+            throw KeyFileError(file: file, issues: [.init(line: nil, problem: .tooLarge)])
         }
         var keys: [ClusterKey] = []
         var lines: [KeyID: Int] = [:]
-        var faults: [KeyFileError.Issue] = []
+        var failures: [KeyFileError.Issue] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
             let number = index + 1
             switch key(of: line) {
             case .success(nil):
                 continue
             case .failure(let problem):
-                faults.append(.init(line: number, problem: problem))
+                failures.append(.init(line: number, problem: problem))
             case .success(.some(let key)):
                 if let earlier = lines[key.id] {
                     let isSame = keys.contains(key)
-                    faults.append(.init(line: number, problem: isSame ? .twice(earlier) : .sameID(earlier)))
+                    failures.append(.init(line: number, problem: isSame ? .duplicate(earlier) : .idCollision(earlier)))
                 } else if keys.count == KeyRing.keysMax {
-                    faults.append(.init(line: number, problem: .tooMany))
-                    throw KeyFileError(file: file, faults: faults)
+                    failures.append(.init(line: number, problem: .tooMany))
+                    throw KeyFileError(file: file, issues: failures)
                 } else {
                     keys.append(key)
                     lines[key.id] = number
                 }
             }
         }
-        if faults.isEmpty, keys.isEmpty { faults.append(.init(line: nil, problem: .noKey)) }
-        guard faults.isEmpty, let ring = KeyRing(keys) else { throw KeyFileError(file: file, faults: faults) }
+        if failures.isEmpty, keys.isEmpty { failures.append(.init(line: nil, problem: .noKey)) }
+        guard failures.isEmpty, let ring = KeyRing(keys) else { throw KeyFileError(file: file, issues: failures) }
         return ring
     }
 

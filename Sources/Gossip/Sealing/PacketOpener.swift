@@ -9,11 +9,11 @@ package enum PacketOpenResult: Sendable, Equatable {
     case dropped(PacketDropReason)
 
     /// Why the packet was dropped, or nil if it was opened.
-    package var fault: PacketDropReason? {
+    package var dropReason: PacketDropReason? {
         switch self {
         case .opened: nil
         case .superseded: .superseded
-        case .dropped(let fault): fault
+        case .dropped(let dropReason): dropReason
         }
     }
 }
@@ -26,7 +26,7 @@ package struct PacketOpener: Sendable {
     /// The maximum number of senders with replay state, four times the member limit.
     package static let sendersMax = 4_096
 
-    private var own: MemberIdentity
+    private var local: MemberIdentity
     private let context: SealContext
     private let frameMax: Int
     private var security: ClusterSecurity
@@ -39,13 +39,13 @@ package struct PacketOpener: Sendable {
     /// UDP packets from this node itself are rejected. Its TCP requests and responses are accepted, since they reveal
     /// that an address is local.
     package init(
-        own: MemberIdentity,
+        local: MemberIdentity,
         cluster: String,
         security: ClusterSecurity,
         transferMax: Int,
         sendersMax: Int = PacketOpener.sendersMax
     ) {
-        self.own = own
+        self.local = local
         self.context = SealContext(cluster: cluster)
         self.frameMax = PacketSealer.frameMax(transferMax: transferMax)
         self.security = security
@@ -55,8 +55,8 @@ package struct PacketOpener: Sendable {
     package var senderCount: Int { senders.count }
 
     /// Switches to a new identity of this node, keeping the replay state.
-    package mutating func begin(as own: MemberIdentity) {
-        self.own = own
+    package mutating func begin(as local: MemberIdentity) {
+        self.local = local
     }
 
     /// Replaces the keys, keeping the replay state.
@@ -72,7 +72,7 @@ package struct PacketOpener: Sendable {
         guard bytes.count <= PacketSealer.packetMax else { return .dropped(.oversized) }
         self.now = now
         defer { self.now = nil }
-        return open(bytes, as: .packet, answering: nil)
+        return open(bytes, as: .packet, respondingTo: nil)
     }
 
     /// Opens a request frame, given without its length prefix.
@@ -80,13 +80,13 @@ package struct PacketOpener: Sendable {
     /// The response must be bound to the returned message ID.
     package mutating func request(_ bytes: [UInt8]) -> PacketOpenResult {
         guard bytes.count <= frameMax else { return .dropped(.oversized) }
-        return open(bytes, as: .request, answering: nil)
+        return open(bytes, as: .request, respondingTo: nil)
     }
 
     /// Opens a response frame, given without its length prefix, which must be bound to `request`.
-    package mutating func answer(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
+    package mutating func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
         guard bytes.count <= frameMax else { return .dropped(.oversized) }
-        return open(bytes, as: .answer, answering: request)
+        return open(bytes, as: .response, respondingTo: request)
     }
 
     /// Checks a frame's header, so that an invalid frame can be dropped without reading all of it.
@@ -94,18 +94,18 @@ package struct PacketOpener: Sendable {
     /// `bytes` is the whole frame or at least ``SealHeader/sizeMax`` bytes. A response must be bound to `request`.
     ///
     /// - Returns: The reason to drop the frame, or nil if it may be valid.
-    package func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealedMessageID?) -> PacketDropReason? {
+    package func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason? {
         do throws(PacketDropReason) {
-            _ = try admit(bytes, as: kind, answering: request)
+            _ = try admit(bytes, as: kind, respondingTo: request)
             return nil
         } catch {
             return error
         }
     }
 
-    private mutating func open(_ bytes: [UInt8], as kind: SealKind, answering request: SealedMessageID?) -> PacketOpenResult {
+    private mutating func open(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketOpenResult {
         do throws(PacketDropReason) {
-            let (header, size, key) = try admit(bytes, as: kind, answering: request)
+            let (header, size, key) = try admit(bytes, as: kind, respondingTo: request)
             let mark = SealedMessageID(sender: header.sender, counter: header.counter)
             guard let key else { return .opened(payload: Array(bytes[size...]), kind: header.kind, mark: mark) }
             guard bytes.count >= size + SealHeader.tagSize else { throw .malformed }
@@ -114,7 +114,7 @@ package struct PacketOpener: Sendable {
             let derived =
                 (isLatest ? senders[header.sender.name]?.keys[key.id] : nil)
                 ?? SealCipher.key(key, sender: header.sender)
-            let authentic = context.bytes(header.kind, answering: request) + bytes[..<size]
+            let authentic = context.bytes(header.kind, respondingTo: request) + bytes[..<size]
             guard
                 let payload = SealCipher.open(bytes[size...], key: derived, header: header, authenticating: authentic)
             else { throw .badSeal }
@@ -132,22 +132,22 @@ package struct PacketOpener: Sendable {
     private func admit(
         _ bytes: [UInt8],
         as kind: SealKind,
-        answering request: SealedMessageID?
+        respondingTo request: SealedMessageID?
     ) throws(PacketDropReason) -> (header: SealHeader, size: Int, key: ClusterKey?) {
         let (header, size) = try SealHeader.parse(bytes)
         guard header.kind == kind else { throw .malformed }
         switch security {
         case .insecure:
             guard !header.isSealed else { throw .unknownKey }
-            guard header.key == context.checksum(header.kind, answering: request) else { throw .badSeal }
-            guard header.sender != own || kind != .packet else { throw .own }
+            guard header.key == context.checksum(header.kind, respondingTo: request) else { throw .badSeal }
+            guard header.sender != local || kind != .packet else { throw .fromSelf }
             return (header, size, nil)
         case .sealed(let ring):
             guard header.isSealed else { throw .unsealed }
             guard let key = ring[header.key] else { throw .unknownKey }
-            guard header.sender != own || kind != .packet else { throw .own }
-            if let life = senders[header.sender.name], life.epoch == header.sender.epoch,
-                !life.isFresh(header.kind, header.counter, now: now)
+            guard header.sender != local || kind != .packet else { throw .fromSelf }
+            if let senderState = senders[header.sender.name], senderState.epoch == header.sender.epoch,
+                !senderState.isFresh(header.kind, header.counter, now: now)
             {
                 throw .replayed
             }
@@ -158,6 +158,6 @@ package struct PacketOpener: Sendable {
     /// The latest epoch of a name, as far as this node knows.
     private func latestEpoch(of name: String) -> UInt64? {
         let heard = senders[name]?.epoch
-        return name == own.name ? max(heard ?? 0, own.epoch) : heard
+        return name == local.name ? max(heard ?? 0, local.epoch) : heard
     }
 }

@@ -15,7 +15,7 @@ struct ReplayWindow: Sendable, Equatable {
         guard let newest else { return true }
         if counter > newest { return true }
         guard newest - counter < Self.size else { return false }
-        let (word, bit) = Self.place(counter)
+        let (word, bit) = Self.bitPosition(counter)
         return words[word] & bit == 0
     }
 
@@ -38,7 +38,7 @@ struct ReplayWindow: Sendable, Equatable {
             newest = counter
             movedAt = now
         }
-        let (word, bit) = Self.place(counter)
+        let (word, bit) = Self.bitPosition(counter)
         words[word] |= bit
     }
 
@@ -49,12 +49,12 @@ struct ReplayWindow: Sendable, Equatable {
             return
         }
         for step in 0..<count {
-            let (word, bit) = Self.place(first &+ step)
+            let (word, bit) = Self.bitPosition(first &+ step)
             words[word] &= ~bit
         }
     }
 
-    private static func place(_ counter: UInt64) -> (word: Int, bit: UInt64) {
+    private static func bitPosition(_ counter: UInt64) -> (word: Int, bit: UInt64) {
         let index = Int(counter % size)
         return (index / 64, 1 << UInt64(index % 64))
     }

@@ -15,7 +15,7 @@ struct SealContext: Sendable {
     /// The context of one payload: its kind, the cluster, and the request that a response is for.
     ///
     /// Every part has a fixed length or is preceded by its length, so that no two contexts have the same bytes.
-    func bytes(_ kind: SealKind, answering request: SealedMessageID?) -> [UInt8] {
+    func bytes(_ kind: SealKind, respondingTo request: SealedMessageID?) -> [UInt8] {
         var bytes: [UInt8] = [kind.rawValue, UInt8(truncatingIfNeeded: cluster.count)]
         bytes += cluster
         guard let request else { return bytes }
@@ -30,8 +30,8 @@ struct SealContext: Sendable {
     ///
     /// It recognizes payloads of other clusters and responses to other requests that arrive by mistake, but does not protect
     /// against an attacker.
-    func checksum(_ kind: SealKind, answering request: SealedMessageID?) -> KeyID {
-        KeyID(of: bytes(kind, answering: request))
+    func checksum(_ kind: SealKind, respondingTo request: SealedMessageID?) -> KeyID {
+        KeyID(of: bytes(kind, respondingTo: request))
     }
 }
 

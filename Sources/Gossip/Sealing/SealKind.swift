@@ -8,7 +8,7 @@ package enum SealKind: UInt8, Sendable, Hashable, CaseIterable {
     /// The frame that ends an exchange.
     ///
     /// It is bound to its request, so an earlier response cannot be replayed.
-    case answer = 2
+    case response = 2
 }
 
 /// Identifies a sealed message by sender and counter.
@@ -39,7 +39,7 @@ package enum PacketDropReason: UInt8, Error, Sendable, Hashable, CaseIterable {
     /// The packet was already received.
     case replayed
     /// The packet comes from this node, or claims to.
-    case own
+    case fromSelf
     /// The packet is authentic, but a later epoch of its sender has been seen.
     case superseded
     /// The packet exceeds the size limit.
@@ -56,7 +56,7 @@ package enum PacketDropReason: UInt8, Error, Sendable, Hashable, CaseIterable {
         case .unknownKey: "unknown_key"
         case .badSeal: "bad_seal"
         case .replayed: "replayed"
-        case .own: "own"
+        case .fromSelf: "own"
         case .superseded: "superseded"
         case .oversized: "oversized"
         case .malformed: "malformed"

@@ -14,7 +14,7 @@ struct SenderTable: Sendable {
         /// Derived keys, one for each key of the ring that the sender used.
         var keys: [KeyID: SymmetricKey] = [:]
         /// The table's count of accepted payloads when this sender was last seen.
-        fileprivate var heard: UInt64 = 0
+        fileprivate var lastUse: UInt64 = 0
 
         init(epoch: UInt64) {
             self.epoch = epoch
@@ -27,14 +27,14 @@ struct SenderTable: Sendable {
         }
 
         fileprivate mutating func mark(_ kind: SealKind, _ counter: UInt64, now: Duration?) {
-            guard kind != .answer else { return }
+            guard kind != .response else { return }
             windows[kind, default: ReplayWindow()].mark(counter, now: now)
         }
     }
 
     private let sizeMax: Int
-    private var lives: [String: SenderState] = [:]
-    private var marks: UInt64 = 0
+    private var states: [String: SenderState] = [:]
+    private var useCount: UInt64 = 0
 
     /// Creates a table for up to `sizeMax` senders.
     init(sizeMax: Int) {
@@ -42,28 +42,28 @@ struct SenderTable: Sendable {
     }
 
     /// How many senders are remembered.
-    var count: Int { lives.count }
+    var count: Int { states.count }
 
-    subscript(_ name: String) -> SenderState? { lives[name] }
+    subscript(_ name: String) -> SenderState? { states[name] }
 
     /// Records an authentic payload from the sender's latest known epoch or a later one.
     mutating func mark(_ header: SealHeader, key: SymmetricKey, now: Duration?) {
-        marks &+= 1
+        useCount &+= 1
         let name = header.sender.name
-        if lives[name] == nil { makeRoom() }
-        if lives[name]?.epoch != header.sender.epoch { lives[name] = SenderState(epoch: header.sender.epoch) }
-        lives[name]?.heard = marks
-        lives[name]?.mark(header.kind, header.counter, now: now)
-        if lives[name]?.keys[header.key] == nil { lives[name]?.keys[header.key] = key }
+        if states[name] == nil { evictIfFull() }
+        if states[name]?.epoch != header.sender.epoch { states[name] = SenderState(epoch: header.sender.epoch) }
+        states[name]?.lastUse = useCount
+        states[name]?.mark(header.kind, header.counter, now: now)
+        if states[name]?.keys[header.key] == nil { states[name]?.keys[header.key] = key }
     }
 
     /// Discards derived keys after the ring changes, keeping the replay windows.
     mutating func forgetKeys() {
-        for name in Array(lives.keys) { lives[name]?.keys = [:] }
+        for name in Array(states.keys) { states[name]?.keys = [:] }
     }
 
-    private mutating func makeRoom() {
-        guard lives.count >= sizeMax, let silent = lives.min(by: { $0.value.heard < $1.value.heard }) else { return }
-        lives[silent.key] = nil
+    private mutating func evictIfFull() {
+        guard states.count >= sizeMax, let silent = states.min(by: { $0.value.lastUse < $1.value.lastUse }) else { return }
+        states[silent.key] = nil
     }
 }

@@ -3,9 +3,9 @@
 /// In a busy cluster, digests differ briefly while updates spread. If two members cannot converge because one cannot
 /// reach a third, transfers do not help, so they back off.
 struct AntiEntropyScheduler: Sendable {
-    private static let pause = Duration.seconds(1)
+    private static let minimumInterval = Duration.seconds(1)
     private static let firstBackoff = Duration.seconds(4)
-    private static let lastBackoff = Duration.seconds(32)
+    private static let backoffMax = Duration.seconds(32)
     private var differsSince: Duration?
     private var nextAllowed = Duration.zero
     private var lastPair: (mine: Digest, theirs: Digest)?
@@ -18,7 +18,7 @@ struct AntiEntropyScheduler: Sendable {
         mine: Digest,
         theirs: Digest,
         now: Duration,
-        patience: Duration
+        gracePeriod: Duration
     ) -> TransferSections {
         guard mine != theirs else {
             differsSince = nil
@@ -28,21 +28,21 @@ struct AntiEntropyScheduler: Sendable {
             differsSince = now
             return []
         }
-        guard now - since >= patience, now >= nextAllowed else { return [] }
+        guard now - since >= gracePeriod, now >= nextAllowed else { return [] }
         let isSame = lastPair.map { $0.mine == mine && $0.theirs == theirs } ?? false
         if isSame {
             guard now >= retryAt else { return [] }
-            backoff = min(backoff * 2, Self.lastBackoff)
+            backoff = min(backoff * 2, Self.backoffMax)
         } else {
             backoff = Self.firstBackoff
         }
         lastPair = (mine, theirs)
         retryAt = now + backoff
         differsSince = nil
-        nextAllowed = now + Self.pause
+        nextAllowed = now + Self.minimumInterval
         var sections: TransferSections = []
         if mine.members != theirs.members { sections.insert(.members) }
-        if mine.overrides != theirs.overrides || mine.additions != theirs.additions { sections.insert(.decisions) }
+        if mine.overrides != theirs.overrides || mine.additions != theirs.additions { sections.insert(.overrides) }
         return sections
     }
 
@@ -54,7 +54,7 @@ struct AntiEntropyScheduler: Sendable {
     /// Returns whether a transfer unrelated to digests may start now, and counts it.
     mutating func mayTransfer(now: Duration) -> Bool {
         guard now >= nextAllowed else { return false }
-        nextAllowed = now + Self.pause
+        nextAllowed = now + Self.minimumInterval
         return true
     }
 }

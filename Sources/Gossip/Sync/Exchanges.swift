@@ -3,10 +3,10 @@ struct TransferSections: OptionSet, Sendable {
     let rawValue: UInt8
     static let members = TransferSections(rawValue: 1)
     /// Backend overrides of all kinds that the receiver supports.
-    static let decisions = TransferSections(rawValue: 2)
+    static let overrides = TransferSections(rawValue: 2)
     /// The live members' health reports.
-    static let opinions = TransferSections(rawValue: 4)
-    static let all: TransferSections = [.members, .decisions, .opinions]
+    static let healthReports = TransferSections(rawValue: 4)
+    static let all: TransferSections = [.members, .overrides, .healthReports]
 }
 
 /// The TCP requests that are awaiting a response.
@@ -19,7 +19,7 @@ struct PendingExchanges: Sendable {
         /// Probes a member that does not respond over UDP.
         case probe(slot: Int, epoch: UInt64)
         /// Checks whether a dead member or a seed is back.
-        case revive
+        case reconnect
         /// Tests TCP connectivity to the member with this name hash, for a survey.
         case path(UInt64)
         /// Polls the member with this name hash for its connectivity results.

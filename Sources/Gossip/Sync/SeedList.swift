@@ -2,56 +2,56 @@
 struct SeedList: Sendable {
     private var addresses: [PeerAddress] = []
     /// This node's own address, which is never asked as a seed.
-    var own: PeerAddress
+    var localAddress: PeerAddress
     /// Seeds' addresses that led to this node itself when they were last tried.
     ///
     /// They are tried again: an address that several nodes share may lead to another one the next time.
-    private var returning: Set<PeerAddress> = []
-    private var asked = 0
+    private var selfAddresses: Set<PeerAddress> = []
+    private var triedCount = 0
 
-    init(own: PeerAddress) {
-        self.own = own
+    init(localAddress: PeerAddress) {
+        self.localAddress = localAddress
     }
 
     /// All seeds but this node's own address.
-    var others: [PeerAddress] { addresses.filter { !$0.isSamePlace(as: own) } }
+    var others: [PeerAddress] { addresses.filter { !$0.isSameEndpoint(as: localAddress) } }
 
     /// Whether every seed led back to this node.
-    var allReturn: Bool { others.allSatisfy(returning.contains) }
+    var allLeadToSelf: Bool { others.allSatisfy(selfAddresses.contains) }
 
     /// Whether every seed has been tried in this round.
-    var isRoundOver: Bool { asked >= others.count }
+    var isRoundOver: Bool { triedCount >= others.count }
 
     mutating func replace(_ addresses: [PeerAddress]) {
         self.addresses = []
         for address in addresses where !self.addresses.contains(address) { self.addresses.append(address) }
-        returning.formIntersection(self.addresses)
-        asked = 0
+        selfAddresses.formIntersection(self.addresses)
+        triedCount = 0
     }
 
     /// Whether an address led back to this node when it was last tried.
-    func returns(_ address: PeerAddress) -> Bool { returning.contains(address) }
+    func leadsToSelf(_ address: PeerAddress) -> Bool { selfAddresses.contains(address) }
 
     /// Records whether an address led to this node itself or to another one.
-    mutating func note(_ address: PeerAddress, isOwn: Bool) {
+    mutating func record(_ address: PeerAddress, isLocal: Bool) {
         guard addresses.contains(address) else { return }
-        if isOwn { returning.insert(address) } else { returning.remove(address) }
+        if isLocal { selfAddresses.insert(address) } else { selfAddresses.remove(address) }
     }
 
     /// Returns up to `count` seeds not yet tried in this round.
     mutating func next(_ count: Int) -> [PeerAddress] {
-        let next = others.dropFirst(asked).prefix(count)
-        asked += next.count
+        let next = others.dropFirst(triedCount).prefix(count)
+        triedCount += next.count
         return Array(next)
     }
 
     /// Begins a new round, in which all seeds are asked again.
-    mutating func beginRound() { asked = 0 }
+    mutating func beginRound() { triedCount = 0 }
 }
 
 extension PeerAddress {
     /// Whether two addresses have the same IP address and port, whatever interface they are reached through.
-    package func isSamePlace(as other: PeerAddress) -> Bool {
+    package func isSameEndpoint(as other: PeerAddress) -> Bool {
         port == other.port && bytes == other.bytes
     }
 }

@@ -28,11 +28,11 @@ package enum ResponseFormat: Sendable, CaseIterable {
     /// A client's preference for a format, ordered by q-value, then specificity, then position in the list.
     private struct Rank: Comparable {
         var quality = 0
-        var precision = -1
-        var place = 0
+        var specificity = -1
+        var position = 0
 
         static func < (left: Self, right: Self) -> Bool {
-            (left.quality, left.precision, -left.place) < (right.quality, right.precision, -right.place)
+            (left.quality, left.specificity, -left.position) < (right.quality, right.specificity, -right.position)
         }
     }
 
@@ -58,7 +58,7 @@ package enum ResponseFormat: Sendable, CaseIterable {
     }
 
     /// Whether Accept looks like a browser navigation: HTML has the highest q-value and JSON is not listed first.
-    package static func isPageWanted(by accept: UnsafeRawBufferPointer) -> Bool {
+    package static func prefersHTML(by accept: UnsafeRawBufferPointer) -> Bool {
         let ranges = Array(QualityValueList(accept))
         let most = ranges.map(\.quality).max() ?? 0
         let best = ranges.filter { $0.quality == most }.map { String(lowercase: $0.name) }
@@ -70,23 +70,23 @@ package enum ResponseFormat: Sendable, CaseIterable {
     private static func rank(of type: StaticString, in ranges: [QualityValueList.Member]) -> Rank {
         let type = UnsafeRawBufferPointer(type)
         var rank = Rank()
-        for (place, range) in ranges.enumerated() {
-            let precision: Int
+        for (position, range) in ranges.enumerated() {
+            let specificity: Int
             if ASCII.equals(range.name, lowercase: type) {
-                precision = 2
+                specificity = 2
             } else if range.name.elementsEqual([Octet.asterisk, Octet.slash, Octet.asterisk]) {
-                precision = 0
+                specificity = 0
             } else if range.name.last == Octet.asterisk, range.name.count > 2,
                 ASCII.equals(
                     UnsafeRawBufferPointer(rebasing: range.name.dropLast()),
                     lowercase: UnsafeRawBufferPointer(rebasing: type.prefix(range.name.count - 1))
                 )
             {
-                precision = 1
+                specificity = 1
             } else {
                 continue
             }
-            if precision > rank.precision { rank = Rank(quality: range.quality, precision: precision, place: place) }
+            if specificity > rank.specificity { rank = Rank(quality: range.quality, specificity: specificity, position: position) }
         }
         return rank
     }

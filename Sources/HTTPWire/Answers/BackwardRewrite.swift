@@ -11,7 +11,7 @@ package struct ResponseURLRewrite: Sendable {
         case all
     }
 
-    package static let fields: [StaticString] = ["location", "set-cookie", "content-location", "refresh"]
+    package static let headers: [StaticString] = ["location", "set-cookie", "content-location", "refresh"]
 
     /// A string in the backend's response and its client-facing replacement.
     package typealias Replacement = (from: String, to: String)
@@ -60,18 +60,18 @@ package struct ResponseURLRewrite: Sendable {
             list.map { (Array($0.from.utf8), Array($0.to.utf8)) }
         }
         self.scope = scope
-        self.prefix = prefix.map { RequestPath.comparedPrefix($0) } ?? []
+        self.prefix = prefix.map { RequestPath.normalizedPrefix($0) } ?? []
         self.locations = bytes(locations)
         self.cookiePaths = bytes(cookiePaths)
         self.cookieDomains = bytes(cookieDomains)
     }
 
     /// Returns the response head with its URLs rewritten, or nil if nothing changes.
-    package func head(_ head: UnsafeRawBufferPointer, of passage: RequestContext) -> [UInt8]? {
+    package func head(_ head: UnsafeRawBufferPointer, of context: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
         for line in HeaderLines(head) {
-            guard let value = self.value(of: line, passage) else { continue }
+            guard let value = self.value(of: line, context) else { continue }
             output += head[copied..<line.range.lowerBound]
             output += line.name
             output += [Octet.colon, Octet.space]
@@ -82,53 +82,53 @@ package struct ResponseURLRewrite: Sendable {
         return copied == 0 ? nil : output + head[copied...]
     }
 
-    private func value(of line: HeaderLines.Line, _ passage: RequestContext) -> [UInt8]? {
+    private func value(of line: HeaderLines.Line, _ context: RequestContext) -> [UInt8]? {
         switch line.name.count {
         case 8 where line.isNamed("location"), 16 where line.isNamed("content-location"):
-            self.location(line.value, passage)
-        case 7 where line.isNamed("refresh"): self.refresh(line.value, passage)
-        case 10 where line.isNamed("set-cookie"): self.cookie(line.value, passage)
+            self.location(line.value, context)
+        case 7 where line.isNamed("refresh"): self.refresh(line.value, context)
+        case 10 where line.isNamed("set-cookie"): self.cookie(line.value, context)
         default: nil
         }
     }
 
     // MARK: URIs
 
-    private func location(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
-        if let replaced = Self.replaceBeginning(of: text, by: self.locations) { return replaced }
+    private func location(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+        if let replaced = Self.replacePrefix(of: text, by: self.locations) { return replaced }
         guard self.scope != .nothing else { return nil }
-        let place = URIReference(text)
-        return passage.isMisplaced(place)
-            ? self.corrected(place, passage) : passage.changes.flatMap { self.location(text, place, $0, passage) }
+        let uri = URIReference(text)
+        return context.hasBackendSchemeOrPort(uri)
+            ? self.corrected(uri, context) : context.changes.flatMap { self.location(text, uri, $0, context) }
     }
 
     /// Rewrites a URI on the requested host to use the client's scheme and port.
-    private func corrected(_ place: URIReference, _ passage: RequestContext) -> [UInt8]? {
-        var path = place.path.first == Octet.slash ? Array(place.path) : [Octet.slash] + place.path
-        if self.scope == .all, let changes = passage.changes { path = self.path(place.path, changes) ?? path }
-        guard place.isSecure, !passage.isSecure else { return Self.reference(path) }
-        return Array("https://".utf8) + passage.host.withUnsafeBytes { Array(Self.withoutPort($0)) } + path
+    private func corrected(_ uri: URIReference, _ context: RequestContext) -> [UInt8]? {
+        var path = uri.path.first == Octet.slash ? Array(uri.path) : [Octet.slash] + uri.path
+        if self.scope == .all, let changes = context.changes { path = self.path(uri.path, changes) ?? path }
+        guard uri.isSecure, !context.isSecure else { return Self.reference(path) }
+        return Array("https://".utf8) + context.host.withUnsafeBytes { Array(Self.withoutPort($0)) } + path
     }
 
     private func location(
         _ text: UnsafeRawBufferPointer,
-        _ place: URIReference,
+        _ uri: URIReference,
         _ changes: RequestChanges,
-        _ passage: RequestContext
+        _ context: RequestContext
     ) -> [UInt8]? {
-        let isBackends = !changes.host.isEmpty && place.isAt(changes.host)
-        let isClients = place.authority.isEmpty ? place.path.first == Octet.slash : place.isAt(passage.host)
-        guard isBackends || (self.scope == .all && isClients), let path = self.path(place.path, changes) else {
+        let isBackends = !changes.host.isEmpty && uri.matchesHost(changes.host)
+        let isClients = uri.authority.isEmpty ? uri.path.first == Octet.slash : uri.matchesHost(context.host)
+        guard isBackends || (self.scope == .all && isClients), let path = self.path(uri.path, changes) else {
             return nil
         }
         guard isBackends else {
             // The URI's host needs no change, or it has none.
-            let start = text[..<(text.count - place.path.count)]
-            return path.elementsEqual(place.path) ? nil : start.isEmpty ? Self.reference(path) : start + path
+            let start = text[..<(text.count - uri.path.count)]
+            return path.elementsEqual(uri.path) ? nil : start.isEmpty ? Self.reference(path) : start + path
         }
         // Neither the client nor the backend uses TLS here, so this is a redirect to TLS, and has to stay one.
-        guard place.isSecure, !passage.isSecure, !passage.isBackendSecure else { return Self.reference(path) }
-        let host = passage.host.withUnsafeBytes { Array(Self.withoutPort($0)) }
+        guard uri.isSecure, !context.isSecure, !context.isBackendSecure else { return Self.reference(path) }
+        let host = context.host.withUnsafeBytes { Array(Self.withoutPort($0)) }
         return host.isEmpty ? nil : Array("https://".utf8) + host + path
     }
 
@@ -160,7 +160,7 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Rewrites the URL in a Refresh value such as `5; url=/there`, parsed as browsers do.
-    private func refresh(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
+    private func refresh(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         guard let gap = text.firstIndex(where: { $0 == Octet.semicolon || $0 == Octet.comma }),
             let equals = text[gap...].firstIndex(of: Octet.equals),
             ASCII.equals(LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(gap + 1)..<equals])), "url")
@@ -168,19 +168,19 @@ package struct ResponseURLRewrite: Sendable {
         var start = equals + 1
         while start < text.count, [Octet.space, Octet.quote, UInt8(ascii: "'")].contains(text[start]) { start += 1 }
         let end = text[start...].firstIndex { [Octet.quote, UInt8(ascii: "'")].contains($0) } ?? text.count
-        guard let place = self.location(UnsafeRawBufferPointer(rebasing: text[start..<end]), passage) else {
+        guard let uri = self.location(UnsafeRawBufferPointer(rebasing: text[start..<end]), context) else {
             return nil
         }
-        return text[..<start] + place + text[end...]
+        return text[..<start] + uri + text[end...]
     }
 
     // MARK: Cookies
 
-    private func cookie(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
+    private func cookie(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var isChanged = false
         for (index, part) in text.split(separator: Octet.semicolon, omittingEmptySubsequences: false).enumerated() {
-            let attribute = index > 0 ? self.attribute(UnsafeRawBufferPointer(rebasing: part), passage) : nil
+            let attribute = index > 0 ? self.attribute(UnsafeRawBufferPointer(rebasing: part), context) : nil
             if attribute != nil { isChanged = true }
             // Without Domain, the cookie applies to the requested host.
             if let attribute, attribute.isEmpty { continue }
@@ -191,17 +191,17 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Returns the rewritten cookie attribute: empty to remove it, nil to keep it.
-    private func attribute(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
+    private func attribute(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         guard let equals = text.firstIndex(of: Octet.equals) else { return nil }
         let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
         let value = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(equals + 1)...]))
-        if ASCII.equals(name, "path") { return self.cookiePath(value, passage).map { Array(" Path=".utf8) + $0 } }
-        return ASCII.equals(name, "domain") ? self.cookieDomain(value, passage) : nil
+        if ASCII.equals(name, "path") { return self.cookiePath(value, context).map { Array(" Path=".utf8) + $0 } }
+        return ASCII.equals(name, "domain") ? self.cookieDomain(value, context) : nil
     }
 
-    private func cookiePath(_ value: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
-        if let replaced = Self.replaceBeginning(of: value, by: self.cookiePaths) { return replaced }
-        guard self.scope == .all, let changes = passage.changes, value.first == Octet.slash,
+    private func cookiePath(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+        if let replaced = Self.replacePrefix(of: value, by: self.cookiePaths) { return replaced }
+        guard self.scope == .all, let changes = context.changes, value.first == Octet.slash,
             var path = self.path(value, changes)
         else { return nil }
         // A cookie path of `/shop/` would not match `/shop` itself.
@@ -209,24 +209,24 @@ package struct ResponseURLRewrite: Sendable {
         return path.elementsEqual(value) ? nil : path
     }
 
-    private func cookieDomain(_ value: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
+    private func cookieDomain(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         let domain = UnsafeRawBufferPointer(rebasing: value.drop { $0 == Octet.dot })
         for (from, to) in self.cookieDomains {
-            let isMeant = from.withUnsafeBytes { from in
+            let isMatch = from.withUnsafeBytes { from in
                 ASCII.equalsIgnoringCase(UnsafeRawBufferPointer(rebasing: from.drop { $0 == Octet.dot }), domain)
             }
-            if isMeant { return to.isEmpty ? [] : Array(" Domain=".utf8) + to }
+            if isMatch { return to.isEmpty ? [] : Array(" Domain=".utf8) + to }
         }
-        guard self.scope != .nothing, let host = passage.changes?.host, !host.isEmpty else { return nil }
+        guard self.scope != .nothing, let host = context.changes?.host, !host.isEmpty else { return nil }
         // Browsers reject a cookie whose domain does not match the request.
         let isBackends = host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
-        let isClients = passage.host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
+        let isClients = context.host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
         return isBackends && !isClients ? [] : nil
     }
 
     // MARK: String helpers
 
-    private static func replaceBeginning(
+    private static func replacePrefix(
         of text: UnsafeRawBufferPointer,
         by list: [(from: [UInt8], to: [UInt8])]
     ) -> [UInt8]? {
@@ -244,21 +244,21 @@ extension ResponseURLRewrite.RequestContext {
     ///
     /// This happens when a backend is unaware of TLS termination or writes its own port. Any other port may belong to a
     /// different service on the same host.
-    fileprivate func isMisplaced(_ place: URIReference) -> Bool {
-        guard !place.authority.isEmpty, !self.host.isEmpty, let port = place.port,
+    fileprivate func hasBackendSchemeOrPort(_ uri: URIReference) -> Bool {
+        guard !uri.authority.isEmpty, !self.host.isEmpty, let port = uri.port,
             self.host.withUnsafeBytes({ host in
                 ASCII.equalsIgnoringCase(
                     ResponseURLRewrite.withoutPort(host),
-                    ResponseURLRewrite.withoutPort(place.authority)
+                    ResponseURLRewrite.withoutPort(uri.authority)
                 )
             })
         else { return false }
         let own = self.port ?? (self.isSecure ? 443 : 80)
-        if place.isSecure == self.isSecure {
+        if uri.isSecure == self.isSecure {
             return port != own && (port == self.backendPort || (self.isSecure && port == 80))
         }
         // Redirecting a plaintext client to HTTPS may be intentional.
-        if place.isSecure { return port == own || (port == self.backendPort && !self.isBackendSecure) }
+        if uri.isSecure { return port == own || (port == self.backendPort && !self.isBackendSecure) }
         return [80, 443, own, self.backendPort].contains(port)
     }
 }
@@ -290,7 +290,7 @@ struct URIReference {
     }
 
     /// Whether the authority equals `host`, ignoring the scheme's default port.
-    func isAt(_ host: [UInt8]) -> Bool {
+    func matchesHost(_ host: [UInt8]) -> Bool {
         let port: StaticString = self.isSecure ? ":443" : ":80"
         func short(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
             let end = UnsafeRawBufferPointer(rebasing: text.suffix(port.utf8CodeUnitCount))

@@ -2,9 +2,9 @@
 package struct CompressionRules: Sendable {
     /// How to handle a response.
     package enum Action {
-        case leave
+        case passThrough
         /// Replace the head and leave the body unchanged.
-        case mark([UInt8])
+        case replaceHead([UInt8])
         /// Replace the head, compress the body and send it chunked.
         case encode([UInt8])
     }
@@ -40,28 +40,28 @@ package struct CompressionRules: Sendable {
     ///   - hasBody: False for a response to HEAD, which gets the same headers.
     ///   - cachedETags: The request's If-None-Match value.
     /// - Returns: The action to take, with the new head.
-    package func verdict(
+    package func action(
         on head: UnsafeRawBufferPointer,
         coding: ContentCoding?,
         hasBody: Bool,
-        known: @autoclosure () -> [UInt8]
+        cachedETags: @autoclosure () -> [UInt8]
     ) -> Action {
         // The status follows `HTTP/1.1 `.
         let status = head.dropFirst(9).prefix(3)
-        if status.elementsEqual("304".utf8) { return self.renewal(head, known: known()) }
+        if status.elementsEqual("304".utf8) { return self.notModifiedAction(head, cachedETags: cachedETags()) }
         // Byte ranges refer to the uncompressed representation.
-        guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .leave }
-        let fields = CompressionHeaders(head)
-        guard !fields.isFixed, fields.length.map({ $0 >= self.sizeMin }) ?? true,
-            let type = fields.type, self.covers(type)
-        else { return .leave }
-        if let coding { return .encode(fields.head(in: coding, of: head, hasBody: hasBody)) }
+        guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .passThrough }
+        let headers = CompressionHeaders(head)
+        guard !headers.forbidsTransform, headers.length.map({ $0 >= self.sizeMin }) ?? true,
+            let type = headers.type, self.isCompressible(type)
+        else { return .passThrough }
+        if let coding { return .encode(headers.head(in: coding, of: head, hasBody: hasBody)) }
         // Other clients get this response compressed, so caches need Vary.
-        return fields.varies ? .leave : .mark(fields.marked(head))
+        return headers.varies ? .passThrough : .replaceHead(headers.addingVary(head))
     }
 
     /// Whether a media type is configured for compression, ignoring its parameters.
-    func covers(_ value: UnsafeRawBufferPointer) -> Bool {
+    func isCompressible(_ value: UnsafeRawBufferPointer) -> Bool {
         let type = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
         func has(_ text: [UInt8], at offset: Int) -> Bool {
             let part = UnsafeRawBufferPointer(rebasing: type[offset..<(offset + text.count)])
@@ -76,11 +76,11 @@ package struct CompressionRules: Sendable {
     /// Handles a 304 response.
     ///
     /// Its ETag must match the client's cached copy, which has a different ETag if it was compressed.
-    private func renewal(_ head: UnsafeRawBufferPointer, known: [UInt8]) -> Action {
+    private func notModifiedAction(_ head: UnsafeRawBufferPointer, cachedETags: [UInt8]) -> Action {
         guard let line = HeaderLines(head).first(where: { $0.isNamed("etag") }), line.value.first == Octet.quote,
-            let tag = CompressedETag.known(line.value, among: known)
-        else { return .leave }
-        return .mark(
+            let tag = CompressedETag.cachedVariant(line.value, among: cachedETags)
+        else { return .passThrough }
+        return .replaceHead(
             head[..<line.range.lowerBound] + Array("ETag: ".utf8) + tag + head[(line.range.upperBound - 2)...]
         )
     }
@@ -92,7 +92,7 @@ private struct CompressionHeaders {
     /// The Content-Length, if present.
     var length: UInt64?
     /// Whether the body must not change: it is already encoded, marked no-transform, or a header depends on its bytes.
-    var isFixed = false
+    var forbidsTransform = false
     /// Whether Vary already covers Accept-Encoding.
     var varies = false
     private var isChunked = false
@@ -104,7 +104,7 @@ private struct CompressionHeaders {
         for line in HeaderLines(head) {
             // Dispatch on the first letter to skip most headers quickly.
             switch line.name.first.map(ASCII.lowered) {
-            case UInt8(ascii: "c"): self.noteContent(line)
+            case UInt8(ascii: "c"): self.recordContentHeader(line)
             case UInt8(ascii: "a") where line.isNamed("accept-ranges"): self.dropped.append(line.range)
             case UInt8(ascii: "e") where line.isNamed("etag"):
                 self.tag = line.value
@@ -115,24 +115,24 @@ private struct CompressionHeaders {
             // Trailers would be lost with the body's framing; digests are those of the uncompressed bytes.
             case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
                 UInt8(ascii: "r") where line.isNamed("repr-digest"):
-                self.isFixed = true
+                self.forbidsTransform = true
             default: break
             }
         }
     }
 
-    private mutating func noteContent(_ line: HeaderLines.Line) {
+    private mutating func recordContentHeader(_ line: HeaderLines.Line) {
         if line.isNamed("content-type") {
             self.type = line.value
         } else if line.isNamed("content-length") {
             self.length = line.value.reduce(0) { $0 &* 10 &+ UInt64($1 &- Octet.zero) }
             self.dropped.append(line.range)
         } else if line.isNamed("content-encoding") {
-            if !ASCII.equals(line.value, "identity") { self.isFixed = true } else { self.dropped.append(line.range) }
+            if !ASCII.equals(line.value, "identity") { self.forbidsTransform = true } else { self.dropped.append(line.range) }
         } else if line.isNamed("cache-control") {
-            if Self.list(line.value, has: ["no-transform"]) { self.isFixed = true }
+            if Self.list(line.value, has: ["no-transform"]) { self.forbidsTransform = true }
         } else if line.isNamed("content-md5") || line.isNamed("content-digest") || line.isNamed("content-range") {
-            self.isFixed = true
+            self.forbidsTransform = true
         }
     }
 
@@ -143,7 +143,7 @@ private struct CompressionHeaders {
     /// Returns the head of the compressed response.
     func head(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + Self.addedMax)
+        output.reserveCapacity(head.count + Self.headGrowthMax)
         var copied = 0
         for range in self.dropped {
             output += UnsafeRawBufferPointer(rebasing: head[copied..<range.lowerBound])
@@ -165,9 +165,9 @@ private struct CompressionHeaders {
     }
 
     /// Returns the head with `Vary: Accept-Encoding` added.
-    func marked(_ head: UnsafeRawBufferPointer) -> [UInt8] {
+    func addingVary(_ head: UnsafeRawBufferPointer) -> [UInt8] {
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + Self.addedMax)
+        output.reserveCapacity(head.count + Self.headGrowthMax)
         output += UnsafeRawBufferPointer(rebasing: head[..<(head.count - 2)])
         self.end(&output)
         return output
@@ -180,5 +180,5 @@ private struct CompressionHeaders {
     }
 
     /// The maximum number of bytes added to a head.
-    private static let addedMax = 100
+    private static let headGrowthMax = 100
 }

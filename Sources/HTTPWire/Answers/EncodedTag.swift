@@ -4,7 +4,7 @@
 /// stripped from requests: many backends compare ETags as strings, and a weak ETag would never satisfy If-Match.
 package enum CompressedETag {
     /// The suffix for each coding, including the closing quote.
-    private static let endings = ContentCoding.allCases.map { Array("~\($0.name)\"".utf8) }
+    private static let suffixes = ContentCoding.allCases.map { Array("~\($0.name)\"".utf8) }
 
     /// Builds the compressed response's ETag from the backend's quoted `tag`.
     static func make(of tag: some Collection<UInt8>, in coding: ContentCoding) -> [UInt8] {
@@ -12,7 +12,7 @@ package enum CompressedETag {
     }
 
     /// Returns the request head with the backend's original ETags, or nil if none has a coding suffix.
-    package static func restored(_ head: UnsafeRawBufferPointer) -> [UInt8]? {
+    package static func restoringOriginals(_ head: UnsafeRawBufferPointer) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
         // With Range, a match would make the client append uncompressed bytes to compressed ones.
@@ -34,7 +34,7 @@ package enum CompressedETag {
         var output: [UInt8] = []
         var copied = 0
         for index in list.indices {
-            guard let ending = self.endings.first(where: { list[index...].starts(with: $0) }) else { continue }
+            guard let ending = self.suffixes.first(where: { list[index...].starts(with: $0) }) else { continue }
             output += list[copied..<index]
             copied = index + ending.count - 1
             // A downstream proxy that also compresses may have weakened the ETag.
@@ -48,7 +48,7 @@ package enum CompressedETag {
     /// Finds the compressed variant of the backend's `tag` in the If-None-Match `list`.
     ///
     /// Returns nil if the list contains `tag` itself.
-    static func known(_ tag: UnsafeRawBufferPointer, among list: [UInt8]) -> [UInt8]? {
+    static func cachedVariant(_ tag: UnsafeRawBufferPointer, among list: [UInt8]) -> [UInt8]? {
         let members = list.split(separator: Octet.comma).map { member in
             member.withUnsafeBytes { Array(LenientHeader.trimmed($0)) }
         }

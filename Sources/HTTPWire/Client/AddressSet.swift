@@ -60,20 +60,20 @@ package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
 package struct AddressSet: Sendable, Equatable {
     package var networks: [IPNetwork]
     /// Whether the set includes Unix socket peers, which have no IP address.
-    package var hasUnix: Bool
+    package var includesUnixSockets: Bool
 
-    package init(_ networks: [IPNetwork] = [], hasUnix: Bool = false) {
+    package init(_ networks: [IPNetwork] = [], includesUnixSockets: Bool = false) {
         self.networks = networks
-        self.hasUnix = hasUnix
+        self.includesUnixSockets = includesUnixSockets
     }
 
-    package var isEmpty: Bool { networks.isEmpty && !hasUnix }
+    package var isEmpty: Bool { networks.isEmpty && !includesUnixSockets }
 
     /// Whether the set contains a peer; nil means a Unix socket peer.
     ///
     /// O(networks).
     package func contains(_ address: IPAddress?) -> Bool {
-        guard let address else { return hasUnix }
+        guard let address else { return includesUnixSockets }
         return networks.contains { $0.contains(address) }
     }
 }

@@ -24,18 +24,18 @@ package enum ForwardedClientResolver {
     ) -> RequestClient {
         let element = element(parser, in: bytes, trusted: trusted)
         var client = peer
-        if let place = place(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
-            client.address = place.address
-            client.port = place.port
+        if let endpoint = endpoint(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
+            client.address = endpoint.address
+            client.port = endpoint.port
         }
         if let scheme = parser.firstValue(of: .xForwardedProto, in: bytes).map(firstItem) ?? element?.scheme {
             client.isSecure = ASCII.equals(scheme, "https") || ASCII.equals(scheme, "wss")
         }
-        if peer.trust.contains(.port), let port = parser.firstValue(of: .xForwardedPort, in: bytes).map(firstItem) {
-            client.askedPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
+        if peer.trustedHeaders.contains(.port), let port = parser.firstValue(of: .xForwardedPort, in: bytes).map(firstItem) {
+            client.requestedPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
         }
         if let host = parser.firstValue(of: .xForwardedHost, in: bytes).map(firstItem) ?? element?.host {
-            client.forwardedPort = port(of: host) ?? (client.isSecure ? 443 : 80)
+            client.forwardedHostPort = port(of: host) ?? (client.isSecure ? 443 : 80)
         }
         return client
     }
@@ -64,25 +64,25 @@ package enum ForwardedClientResolver {
     /// Each proxy appends its peer to `X-Forwarded-For`, so the list is read right to left and the first untrusted
     /// address is the client. If all are trusted, the leftmost is used. An entry that is not an address (`unknown`, an
     /// obfuscated name) stops the search at the proxy that added it.
-    private static func place(
+    private static func endpoint(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
         peer: RequestClient,
         trusted: AddressSet,
         element: ForwardedElement?
     ) -> ProxyProtocolHeader.AddressAndPort? {
-        if peer.trust.contains(.realIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
-            let place = ForwardedAddress.place(value)
+        if peer.trustedHeaders.contains(.realIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
+            let endpoint = ForwardedAddress.endpoint(value)
         {
-            return place
+            return endpoint
         }
-        guard parser.has(.xForwardedFor) else { return element?.place }
+        guard parser.has(.xForwardedFor) else { return element?.endpoint }
         var walk = ProxyChainWalker(trusted: trusted)
-        for index in stride(from: parser.fieldCount - 1, through: 0, by: -1)
-        where parser.field(index).known == .xForwardedFor {
-            if !walk.follow(parser.field(index).value.slice(of: bytes)) { break }
+        for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
+        where parser.header(index).known == .xForwardedFor {
+            if !walk.follow(parser.header(index).value.slice(of: bytes)) { break }
         }
-        return walk.place
+        return walk.endpoint
     }
 
     /// The `Forwarded` element that describes the client, searched right to left; nil if the header is ignored.
@@ -92,17 +92,17 @@ package enum ForwardedClientResolver {
         trusted: AddressSet
     ) -> ForwardedElement? {
         let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
-        guard !(0..<parser.fieldCount).contains(where: { others.contains(parser.field($0).known) }) else { return nil }
+        guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).known) }) else { return nil }
         var found: ForwardedElement?
         var walk = ProxyChainWalker(trusted: trusted)
-        for index in stride(from: parser.fieldCount - 1, through: 0, by: -1)
-        where parser.field(index).known == .forwarded {
-            for element in ForwardedElement.all(of: parser.field(index).value.slice(of: bytes)).reversed() {
-                let goesOn = walk.step(element.place)
+        for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
+        where parser.header(index).known == .forwarded {
+            for element in ForwardedElement.all(of: parser.header(index).value.slice(of: bytes)).reversed() {
+                let shouldContinue = walk.step(element.endpoint)
                 // A proxy that hides the client address may still report the scheme and host.
                 found = element
-                found?.place = walk.place
-                if !goesOn { return found }
+                found?.endpoint = walk.endpoint
+                if !shouldContinue { return found }
             }
         }
         return found
@@ -116,7 +116,7 @@ package enum ForwardedClientResolver {
     /// Follows the addresses of proxies back to the client.
     private struct ProxyChainWalker {
         let trusted: AddressSet
-        var place: ProxyProtocolHeader.AddressAndPort?
+        var endpoint: ProxyProtocolHeader.AddressAndPort?
         var hops = 0
 
         /// Walks an address list right to left.
@@ -127,7 +127,7 @@ package enum ForwardedClientResolver {
             while true {
                 var start = end
                 while start > 0, value[start - 1] != Octet.comma { start -= 1 }
-                guard step(ForwardedAddress.place(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
+                guard step(ForwardedAddress.endpoint(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
                     return false
                 }
                 if start == 0 { return true }
@@ -138,7 +138,7 @@ package enum ForwardedClientResolver {
         mutating func step(_ next: ProxyProtocolHeader.AddressAndPort?) -> Bool {
             hops += 1
             guard hops <= ForwardedClientResolver.hopsMax, let next else { return false }
-            place = next
+            endpoint = next
             return trusted.contains(next.address)
         }
     }
@@ -146,11 +146,11 @@ package enum ForwardedClientResolver {
 
 extension HeadParser {
     /// Whether the last parsed request has this header.
-    package func has(_ known: KnownHeader) -> Bool { (0..<fieldCount).contains { field($0).known == known } }
+    package func has(_ known: KnownHeader) -> Bool { (0..<headerCount).contains { header($0).known == known } }
 
     /// The first value of this header in the last parsed request, if any.
     func firstValue(of known: KnownHeader, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        for index in 0..<fieldCount where field(index).known == known { return field(index).value.slice(of: bytes) }
+        for index in 0..<headerCount where header(index).known == known { return header(index).value.slice(of: bytes) }
         return nil
     }
 }

@@ -1,7 +1,7 @@
 /// One element of the `Forwarded` header, describing one proxy hop (RFC 7239, section 4).
 struct ForwardedElement {
     /// The `for` parameter, if it is an IP address.
-    var place: ProxyProtocolHeader.AddressAndPort?
+    var endpoint: ProxyProtocolHeader.AddressAndPort?
     /// The `proto` parameter.
     var scheme: UnsafeRawBufferPointer?
     /// The `host` parameter.
@@ -23,7 +23,7 @@ struct ForwardedElement {
             } else if byte == Octet.quote {
                 isQuoted = true
             } else if byte == Octet.comma || byte == Octet.semicolon {
-                current.take(UnsafeRawBufferPointer(rebasing: value[start..<offset]))
+                current.parsePair(UnsafeRawBufferPointer(rebasing: value[start..<offset]))
                 start = offset + 1
                 if byte == Octet.comma {
                     elements.append(current)
@@ -33,12 +33,12 @@ struct ForwardedElement {
             offset += 1
         }
         if isQuoted { return [ForwardedElement()] }
-        current.take(UnsafeRawBufferPointer(rebasing: value[start...]))
+        current.parsePair(UnsafeRawBufferPointer(rebasing: value[start...]))
         return elements + [current]
     }
 
     /// Stores the value of a pair `name=value`, which may be in quotes.
-    private mutating func take(_ pair: UnsafeRawBufferPointer) {
+    private mutating func parsePair(_ pair: UnsafeRawBufferPointer) {
         let pair = ForwardedAddress.trimmed(pair)
         guard let equals = pair.firstIndex(of: Octet.equals) else { return }
         let name = UnsafeRawBufferPointer(rebasing: pair[..<equals])
@@ -46,7 +46,7 @@ struct ForwardedElement {
         if text.count >= 2, text.first == Octet.quote, text.last == Octet.quote { text = text.dropFirst().dropLast() }
         let value = UnsafeRawBufferPointer(rebasing: text)
         if ASCII.equals(name, "for") {
-            place = ForwardedAddress.place(value) ?? place
+            endpoint = ForwardedAddress.endpoint(value) ?? endpoint
         } else if ASCII.equals(name, "proto") {
             scheme = value
         } else if ASCII.equals(name, "host") {

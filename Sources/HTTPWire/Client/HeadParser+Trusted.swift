@@ -3,21 +3,21 @@ extension HeadParser {
     /// The headers not copied from a trusted proxy's request: hop-by-hop, regenerated, or possibly spoofed by its
     /// client.
     @inline(never)
-    func trustedDropped(_ rewrite: RequestRewrite) -> KnownHeaderSet {
-        var fields = Self.hopByHop
-        fields.insert(.xForwardedFor)
-        fields.insert(.forwarded)
-        fields.insert(.xForwardedUnderscored)
-        if !rewrite.client.believes(.xForwardedPort) { fields.insert(.xForwardedPort) }
-        if !rewrite.client.believes(.xRealIP) { fields.insert(.xRealIP) }
-        if !rewrite.client.believes(.xForwardedClientCert) { fields.insert(.xForwardedClientCert) }
+    func headersDroppedForTrustedProxy(_ rewrite: RequestRewrite) -> KnownHeaderSet {
+        var headers = Self.hopByHop
+        headers.insert(.xForwardedFor)
+        headers.insert(.forwarded)
+        headers.insert(.xForwardedUnderscored)
+        if !rewrite.client.trusts(.xForwardedPort) { headers.insert(.xForwardedPort) }
+        if !rewrite.client.trusts(.xRealIP) { headers.insert(.xRealIP) }
+        if !rewrite.client.trusts(.xForwardedClientCert) { headers.insert(.xForwardedClientCert) }
         let hasPrefix = rewrite.changes?.prefix.isEmpty == false
-        if hasPrefix || !rewrite.client.believes(.xForwardedPrefix) { fields.insert(.xForwardedPrefix) }
-        return fields
+        if hasPrefix || !rewrite.client.trusts(.xForwardedPrefix) { headers.insert(.xForwardedPrefix) }
+        return headers
     }
 
     /// Writes Forwarded with this hop appended, if the request has that header.
-    func writeHop(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
+    func writeForwarded(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
         guard writeValues(of: .forwarded, &writer, base, rewrite, before: "Forwarded: ") else { return }
         let isIPv6 = rewrite.peerAddress.contains(Octet.colon)
         writer.write(isIPv6 ? "for=\"[" : "for=")
@@ -29,8 +29,8 @@ extension HeadParser {
     func writePrefix(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
         guard let prefix = rewrite.changes?.prefix, !prefix.isEmpty else { return }
         writer.write("X-Forwarded-Prefix: ")
-        if rewrite.client.believes(.xForwardedPrefix), let index = firstIndex(of: .xForwardedPrefix) {
-            var value = results.pointee.fields[index].value
+        if rewrite.client.trusts(.xForwardedPrefix), let index = firstIndex(of: .xForwardedPrefix) {
+            var value = results.pointee.headers[index].value
             while !value.isEmpty, base[octet: value.end - 1] == Octet.slash { value.length -= 1 }
             writer.write(value, of: base)
         }
@@ -48,10 +48,10 @@ extension HeadParser {
         _ rewrite: RequestRewrite,
         before: StaticString = ""
     ) -> Bool {
-        guard rewrite.client.believes(known) else { return false }
+        guard rewrite.client.trusts(known) else { return false }
         var isFirst = true
-        for index in 0..<fieldCount where results.pointee.fields[index].known == known {
-            let value = results.pointee.fields[index].value
+        for index in 0..<headerCount where results.pointee.headers[index].known == known {
+            let value = results.pointee.headers[index].value
             guard !value.isEmpty else { continue }
             if isFirst { writer.write(before) }
             isFirst = false
@@ -61,5 +61,5 @@ extension HeadParser {
         return !isFirst
     }
 
-    private func firstIndex(of known: KnownHeader) -> Int? { (0..<fieldCount).first { field($0).known == known } }
+    private func firstIndex(of known: KnownHeader) -> Int? { (0..<headerCount).first { header($0).known == known } }
 }

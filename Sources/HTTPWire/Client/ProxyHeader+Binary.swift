@@ -19,15 +19,15 @@ extension ProxyProtocolHeader {
             guard length - fixedLength >= addressesLength(family) else { return .failed(.tooShort) }
         }
         guard bytes.count >= length else { return .incomplete }
-        guard !isLocal else { return .complete(ProxyProtocolHeader(route: nil), length: length) }
+        guard !isLocal else { return .complete(ProxyProtocolHeader(endpoints: nil), length: length) }
         let isTCP = bytes[13] == 0x11 || bytes[13] == 0x21
-        var header = ProxyProtocolHeader(route: isTCP ? route(bytes, addressLength: family == 1 ? 4 : 16) : nil)
-        header.readValues(UnsafeRawBufferPointer(rebasing: bytes[(fixedLength + addressesLength(family))..<length]))
+        var header = ProxyProtocolHeader(endpoints: isTCP ? addressPair(bytes, addressLength: family == 1 ? 4 : 16) : nil)
+        header.parseTLVs(UnsafeRawBufferPointer(rebasing: bytes[(fixedLength + addressesLength(family))..<length]))
         return .complete(header, length: length)
     }
 
     /// Parses the TLVs that describe the client's connection, skipping unknown and malformed ones.
-    private mutating func readValues(_ bytes: UnsafeRawBufferPointer) {
+    private mutating func parseTLVs(_ bytes: UnsafeRawBufferPointer) {
         var start = 0
         while start + 3 <= bytes.count {
             let end = start + 3 + (Int(bytes[start + 1]) << 8 | Int(bytes[start + 2]))
@@ -69,7 +69,7 @@ extension ProxyProtocolHeader {
         }
     }
 
-    private static func route(_ bytes: UnsafeRawBufferPointer, addressLength: Int) -> AddressPair? {
+    private static func addressPair(_ bytes: UnsafeRawBufferPointer, addressLength: Int) -> AddressPair? {
         func part(_ start: Int, _ count: Int) -> UnsafeRawBufferPointer {
             UnsafeRawBufferPointer(rebasing: bytes[(fixedLength + start)..<(fixedLength + start + count)])
         }

@@ -29,7 +29,7 @@ extension ProxyProtocolHeader {
     private static func parseUnknown(_ bytes: UnsafeRawBufferPointer, from start: Int) -> ParseResult {
         for end in (start + 1)..<max(start + 1, min(bytes.count, lineMax))
         where bytes[end] == Octet.lineFeed && bytes[end - 1] == Octet.carriageReturn {
-            return .complete(ProxyProtocolHeader(route: nil), length: end + 1)
+            return .complete(ProxyProtocolHeader(endpoints: nil), length: end + 1)
         }
         return bytes.count >= lineMax ? .failed(.tooLong) : .incomplete
     }
@@ -41,7 +41,7 @@ extension ProxyProtocolHeader {
             let sourcePort = port(words[3]), let destinationPort = port(words[4])
         else { return nil }
         return ProxyProtocolHeader(
-            route: AddressPair(
+            endpoints: AddressPair(
                 source: AddressAndPort(source, port: sourcePort),
                 destination: AddressAndPort(destination, port: destinationPort)
             )

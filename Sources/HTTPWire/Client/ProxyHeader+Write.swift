@@ -15,16 +15,16 @@ extension ProxyProtocolHeader {
     /// Serializes the header for a connection that Apus originates, such as a health check.
     ///
     /// Version 1 includes the connection's `addresses`, because some servers reject UNKNOWN.
-    package static func local(_ version: Version, own: AddressPair? = nil) -> [UInt8] {
+    package static func local(_ version: Version, addresses: AddressPair? = nil) -> [UInt8] {
         switch version {
-        case .v1: ProxyProtocolHeader(route: own).bytes(.v1)
+        case .v1: ProxyProtocolHeader(endpoints: addresses).bytes(.v1)
         case .v2: signature + [0x20, 0x00, 0x00, 0x00]
         }
     }
 
     private var line: String {
-        guard let route else { return "PROXY UNKNOWN\r\n" }
-        let (source, destination) = (route.source, route.destination)
+        guard let endpoints else { return "PROXY UNKNOWN\r\n" }
+        let (source, destination) = (endpoints.source, endpoints.destination)
         let ports = "\(source.port) \(destination.port)"
         if source.address.isIPv4, destination.address.isIPv4 {
             return "PROXY TCP4 \(source.address.text) \(destination.address.text) \(ports)\r\n"
@@ -33,11 +33,11 @@ extension ProxyProtocolHeader {
     }
 
     private var binary: [UInt8] {
-        guard let route else { return Self.signature + [0x21, 0x00, 0x00, 0x00] }
-        let isV4 = route.source.address.isIPv4 && route.destination.address.isIPv4
+        guard let endpoints else { return Self.signature + [0x21, 0x00, 0x00, 0x00] }
+        let isV4 = endpoints.source.address.isIPv4 && endpoints.destination.address.isIPv4
         let addresses =
-            route.source.address.bytes(mapped: !isV4) + route.destination.address.bytes(mapped: !isV4)
-            + [route.source.port, route.destination.port].flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+            endpoints.source.address.bytes(mapped: !isV4) + endpoints.destination.address.bytes(mapped: !isV4)
+            + [endpoints.source.port, endpoints.destination.port].flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
         return Self.signature + [0x21, isV4 ? 0x11 : 0x21, 0x00, UInt8(addresses.count)] + addresses
     }
 }

@@ -34,7 +34,7 @@ package struct ProxyProtocolHeader: Equatable, Sendable {
     /// The addresses of the client's connection.
     ///
     /// Nil for LOCAL, UNKNOWN, UNSPEC, Unix socket and datagram clients. The socket's own addresses apply then.
-    package var route: AddressPair?
+    package var endpoints: AddressPair?
     /// Whether the client used TLS to the load balancer (PP2_TYPE_SSL); nil if absent.
     package var isSecure: Bool?
     /// The requested host, lowercase and without a port (PP2_TYPE_AUTHORITY); nil if absent.
@@ -42,8 +42,8 @@ package struct ProxyProtocolHeader: Equatable, Sendable {
     /// The protocol negotiated with the client (PP2_TYPE_ALPN); nil if absent.
     package var applicationProtocol: String?
 
-    package init(route: AddressPair?) {
-        self.route = route
+    package init(endpoints: AddressPair?) {
+        self.endpoints = endpoints
     }
 
     /// The reason a PROXY header is invalid.

@@ -11,13 +11,13 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     /// Whether the client used TLS, to this node or to the downstream proxy.
     package var isSecure: Bool
     /// The destination port from a trusted `X-Forwarded-Port`, or 0.
-    package var askedPort: UInt16 = 0
+    package var requestedPort: UInt16 = 0
     /// The port of the host reported by a trusted proxy, or 0.
     ///
     /// It may differ from the port in Host.
-    package var forwardedPort: UInt16 = 0
+    package var forwardedHostPort: UInt16 = 0
     /// The forwarding headers trusted in this client's requests.
-    package var trust = TrustedForwardingHeaders()
+    package var trustedHeaders = TrustedForwardingHeaders()
 
     package init(address: IPAddress? = nil, port: UInt16 = 0, isSecure: Bool = false) {
         self.address = address
@@ -26,7 +26,7 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     }
 
     /// The address for headers and logs, or `unknown` (RFC 7239, section 6.2).
-    package var text: String { address?.text ?? "unknown" }
+    package var addressString: String { address?.text ?? "unknown" }
 
     package var scheme: StaticString { isSecure ? "https" : "http" }
 
@@ -35,15 +35,15 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     /// Whether a request header is trusted.
     ///
     /// Always true for headers other than forwarding headers.
-    package func believes(_ field: KnownHeader) -> Bool {
-        guard KnownHeaderSet.ofClients.contains(field) else { return true }
-        return switch field {
+    package func trusts(_ header: KnownHeader) -> Bool {
+        guard KnownHeaderSet.forwardingHeaders.contains(header) else { return true }
+        return switch header {
         case .xForwardedUnderscored: false
-        case .xForwardedPort: trust.contains(.port)
-        case .xForwardedPrefix: trust.contains(.prefix)
-        case .xRealIP: trust.contains(.realIP)
-        case .xForwardedClientCert: trust.contains(.certificate)
-        default: trust.contains(.forwarded)
+        case .xForwardedPort: trustedHeaders.contains(.port)
+        case .xForwardedPrefix: trustedHeaders.contains(.prefix)
+        case .xRealIP: trustedHeaders.contains(.realIP)
+        case .xForwardedClientCert: trustedHeaders.contains(.certificate)
+        default: trustedHeaders.contains(.forwarded)
         }
     }
 }

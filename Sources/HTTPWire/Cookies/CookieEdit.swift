@@ -24,26 +24,26 @@ extension HeadParser {
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ edit: CookieEdit,
-        removing own: UnsafeRawBufferPointer
+        removing internalCookie: UnsafeRawBufferPointer
     ) {
         let head = UnsafeRawBufferPointer(start: base, count: headLength)
-        for index in 0..<fieldCount where results.pointee.fields[index].known == .cookie {
+        for index in 0..<headerCount where results.pointee.headers[index].known == .cookie {
             guard !isNamedByConnection(index, base) else { continue }
-            let field = results.pointee.fields[index]
-            var cookies = CookiePairs(field.value.slice(of: head))
+            let header = results.pointee.headers[index]
+            var cookies = CookiePairs(header.value.slice(of: head))
             var isEmpty = true
             while let pair = cookies.next() {
-                if !own.isEmpty, pair.hasName(own) { continue }
-                let isMeant = !edit.name.isEmpty && pair.hasName(edit.name)
-                if isMeant, case .remove = edit { continue }
+                if !internalCookie.isEmpty, pair.hasName(internalCookie) { continue }
+                let isMatch = !edit.name.isEmpty && pair.hasName(edit.name)
+                if isMatch, case .remove = edit { continue }
                 // Keep the header name as the client wrote it, then join the remaining cookies with "; ".
                 if isEmpty {
-                    writer.write(base + field.line.offset, count: field.value.offset &- field.line.offset)
+                    writer.write(base + header.line.offset, count: header.value.offset &- header.line.offset)
                 } else {
                     writer.write("; ")
                 }
                 isEmpty = false
-                if isMeant, case .untag = edit {
+                if isMatch, case .untag = edit {
                     writer.write(pair.beforeValue)
                     StickyCookieTag.withoutTag(pair.value) { writer.write($0) }
                 } else {

@@ -4,7 +4,7 @@ package struct CookiePairs {
         /// The whole pair, trimmed.
         package var text: UnsafeRawBufferPointer
         /// The offset of the `=`, if any.
-        var equals: Int?
+        var equalsOffset: Int?
 
         /// The cookie value; empty if there is no `=`.
         package var value: UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: text[valueStart...]) }
@@ -14,14 +14,14 @@ package struct CookiePairs {
 
         /// Browsers and most servers ignore whitespace around the `=` (RFC 6265, section 5.2).
         private var valueStart: Int {
-            guard var start = equals.map({ $0 + 1 }) else { return text.count }
+            guard var start = equalsOffset.map({ $0 + 1 }) else { return text.count }
             while start < text.count, ByteClass.isBlank(text[start]) { start += 1 }
             return start
         }
 
         /// The cookie name, trimmed.
         package var name: UnsafeRawBufferPointer {
-            var length = equals ?? text.count
+            var length = equalsOffset ?? text.count
             while length > 0, ByteClass.isBlank(text[length - 1]) { length -= 1 }
             return UnsafeRawBufferPointer(rebasing: text[..<length])
         }
@@ -46,7 +46,7 @@ package struct CookiePairs {
             while start < end, ByteClass.isBlank(list[end - 1]) { end -= 1 }
             guard start < end else { continue }
             let text = UnsafeRawBufferPointer(rebasing: list[start..<end])
-            return Pair(text: text, equals: text.firstIndex(of: Octet.equals))
+            return Pair(text: text, equalsOffset: text.firstIndex(of: Octet.equals))
         }
         return nil
     }

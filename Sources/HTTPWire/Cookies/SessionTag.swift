@@ -54,10 +54,10 @@ package enum StickyCookieTag {
         var lineStart = 0
         while let lineFeed = head[lineStart...].firstIndex(of: Octet.lineFeed) {
             let line = UnsafeRawBufferPointer(rebasing: head[lineStart..<lineFeed])
-            if let place = valuePlace(of: name, in: line) {
-                tagged += head[copied..<(lineStart + place)]
+            if let offset = valueOffset(of: name, in: line) {
+                tagged += head[copied..<(lineStart + offset)]
                 tagged += tag
-                copied = lineStart + place
+                copied = lineStart + offset
             }
             lineStart = lineFeed + 1
         }
@@ -65,22 +65,22 @@ package enum StickyCookieTag {
     }
 
     /// The offset of the value in a Set-Cookie line; nil for a different cookie or an empty value.
-    private static func valuePlace(of name: [UInt8], in line: UnsafeRawBufferPointer) -> Int? {
-        let field: StaticString = "set-cookie:"
-        let fieldLength = field.utf8CodeUnitCount
-        guard line.count > fieldLength,
-            ASCII.equals(UnsafeRawBufferPointer(rebasing: line[..<fieldLength]), field)
+    private static func valueOffset(of name: [UInt8], in line: UnsafeRawBufferPointer) -> Int? {
+        let header: StaticString = "set-cookie:"
+        let headerLength = header.utf8CodeUnitCount
+        guard line.count > headerLength,
+            ASCII.equals(UnsafeRawBufferPointer(rebasing: line[..<headerLength]), header)
         else { return nil }
         // Like browsers, allow whitespace around the name and value (RFC 6265, section 5.2).
-        let pair = UnsafeRawBufferPointer(rebasing: line[fieldLength...].prefix { $0 != Octet.semicolon })
+        let pair = UnsafeRawBufferPointer(rebasing: line[headerLength...].prefix { $0 != Octet.semicolon })
         guard let equals = pair.firstIndex(of: Octet.equals),
             LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: pair[..<equals])).elementsEqual(name)
         else { return nil }
-        var place = equals + 1
-        while place < pair.count, ByteClass.isBlank(pair[place]) { place += 1 }
+        var offset = equals + 1
+        while offset < pair.count, ByteClass.isBlank(pair[offset]) { offset += 1 }
         // The tag goes inside the quotes of a quoted value.
-        if place < pair.count, pair[place] == Octet.quote { place += 1 }
-        guard place < pair.count, pair[place] != Octet.carriageReturn, pair[place] != Octet.quote else { return nil }
-        return fieldLength + place
+        if offset < pair.count, pair[offset] == Octet.quote { offset += 1 }
+        guard offset < pair.count, pair[offset] != Octet.carriageReturn, pair[offset] != Octet.quote else { return nil }
+        return headerLength + offset
     }
 }

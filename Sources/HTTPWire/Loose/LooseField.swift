@@ -18,30 +18,30 @@ struct LenientHeader {
     }
 
     /// Whether a strict parser would read the line the same way.
-    func isExact(_ line: UnsafeRawBufferPointer) -> Bool {
+    func isStrictlyValid(_ line: UnsafeRawBufferPointer) -> Bool {
         line[name.count] == Octet.colon && !line.contains { ByteClass.isControl($0) && $0 != Octet.tab }
     }
 
     /// Trims leading and trailing whitespace and control characters.
     static func trimmed(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         var (start, end) = (0, text.count)
-        while start < end, isGap(text[start]) { start += 1 }
-        while end > start, isGap(text[end - 1]) { end -= 1 }
+        while start < end, isSpaceOrControl(text[start]) { start += 1 }
+        while end > start, isSpaceOrControl(text[end - 1]) { end -= 1 }
         return UnsafeRawBufferPointer(rebasing: text[start..<end])
     }
 
-    private static func isGap(_ byte: UInt8) -> Bool { byte == Octet.space || ByteClass.isControl(byte) }
+    private static func isSpaceOrControl(_ byte: UInt8) -> Bool { byte == Octet.space || ByteClass.isControl(byte) }
 
     /// Appends the header as a well-formed line.
     func write(to output: inout [UInt8]) {
         output += name
         output += [Octet.colon, Octet.space]
-        Self.writeText(value, to: &output)
+        Self.writeSanitized(value, to: &output)
         output += [Octet.carriageReturn, Octet.lineFeed]
     }
 
     /// Appends `text`, replacing control characters other than tab with spaces (RFC 9110, section 5.5).
-    static func writeText(_ text: UnsafeRawBufferPointer, to output: inout [UInt8]) {
+    static func writeSanitized(_ text: UnsafeRawBufferPointer, to output: inout [UInt8]) {
         output += text.lazy.map { ByteClass.isControl($0) && $0 != Octet.tab ? Octet.space : $0 }
     }
 }

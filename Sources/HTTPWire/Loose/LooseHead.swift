@@ -15,36 +15,36 @@ struct LenientHeadParser {
     private static let optionsMax = HeaderSummary.connectionOptionsMax
 
     /// The repaired head; valid after `.complete`.
-    private(set) var text: [UInt8] = []
+    private(set) var repairedHead: [UInt8] = []
     /// The Content-Length lines, used only if the body is not chunked.
-    private var lengths: [UInt8] = []
+    private var contentLengthLines: [UInt8] = []
     private var isChunked = false
     /// Whether all parsers would agree on where the response ends.
-    private var isCertain = true
+    private var isFramingUnambiguous = true
 
     mutating func read(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> Outcome {
         let available = UnsafeRawBufferPointer(rebasing: bytes.prefix(limits.headerSize))
         let incomplete: Outcome = bytes.count >= limits.headerSize ? .failed(.headTooLarge) : .incomplete
         var lines = LenientLineReader(available)
-        if lines.skipEmpty() { isCertain = false }
-        guard let firstLine = lines.next(mayGoOn: false) else {
+        if lines.skipEmpty() { isFramingUnambiguous = false }
+        guard let firstLine = lines.next(allowsFolding: false) else {
             let begun = available[lines.position...]
             return StatusLine.mayBegin(with: begun) ? incomplete : .failed(.malformedStatusLine)
         }
         guard let status = StatusLine(firstLine) else { return .failed(.malformedStatusLine) }
-        var fieldCount = 0
+        var headerCount = 0
         while let line = lines.next() {
             if line.isEmpty {
-                if lines.hasBareLineFeed { isCertain = false }
+                if lines.hasBareLineFeed { isFramingUnambiguous = false }
                 finish(status)
                 return .complete(length: lines.position)
             }
-            fieldCount += 1
-            guard fieldCount <= limits.headerFields else { return .failed(.tooManyFields) }
-            if let field = LenientHeader(line) {
-                guard add(field, of: line) else { return .failed(.transferCodingUnsupported) }
+            headerCount += 1
+            guard headerCount <= limits.headerCount else { return .failed(.tooManyHeaders) }
+            if let header = LenientHeader(line) {
+                guard add(header, of: line) else { return .failed(.transferCodingUnsupported) }
             } else {
-                isCertain = false
+                isFramingUnambiguous = false
             }
         }
         return incomplete
@@ -53,20 +53,20 @@ struct LenientHeadParser {
     /// Adds a header.
     ///
     /// Returns false for an unsupported transfer coding.
-    private mutating func add(_ field: LenientHeader, of line: UnsafeRawBufferPointer) -> Bool {
-        switch KnownHeader(field.name) {
+    private mutating func add(_ header: LenientHeader, of line: UnsafeRawBufferPointer) -> Bool {
+        switch KnownHeader(header.name) {
         case .contentLength:
-            if !field.isExact(line) { isCertain = false }
-            field.write(to: &lengths)
+            if !header.isStrictlyValid(line) { isFramingUnambiguous = false }
+            header.write(to: &contentLengthLines)
         case .transferEncoding:
-            if isChunked || !field.isExact(line) || !ASCII.equals(field.value, "chunked") { isCertain = false }
-            return addCodings(field.value)
+            if isChunked || !header.isStrictlyValid(line) || !ASCII.equals(header.value, "chunked") { isFramingUnambiguous = false }
+            return addCodings(header.value)
         case .connection:
-            let options = Self.members(of: field.value).filter { $0.allSatisfy(ByteClass.isToken) }
-            text += Array("Connection: ".utf8) + options.prefix(Self.optionsMax).joined(separator: Array(", ".utf8))
-            text += [Octet.carriageReturn, Octet.lineFeed]
+            let options = Self.members(of: header.value).filter { $0.allSatisfy(ByteClass.isToken) }
+            repairedHead += Array("Connection: ".utf8) + options.prefix(Self.optionsMax).joined(separator: Array(", ".utf8))
+            repairedHead += [Octet.carriageReturn, Octet.lineFeed]
         default:
-            field.write(to: &text)
+            header.write(to: &repairedHead)
         }
         return true
     }
@@ -91,15 +91,15 @@ struct LenientHeadParser {
     }
 
     private mutating func finish(_ status: StatusLine) {
-        if isChunked, status.isHTTP10 || !lengths.isEmpty { isCertain = false }
+        if isChunked, status.isHTTP10 || !contentLengthLines.isEmpty { isFramingUnambiguous = false }
         var head = Array((status.isHTTP10 && !isChunked ? "HTTP/1.0 " : "HTTP/1.1 ").utf8) + status.code
         head.append(Octet.space)
-        LenientHeader.writeText(status.reason, to: &head)
+        LenientHeader.writeSanitized(status.reason, to: &head)
         head += [Octet.carriageReturn, Octet.lineFeed]
-        head += text
-        head += isChunked ? Array("Transfer-Encoding: chunked\r\n".utf8) : lengths
-        if !isCertain { head += Array("Connection: close\r\n".utf8) }
-        text = head + [Octet.carriageReturn, Octet.lineFeed]
+        head += repairedHead
+        head += isChunked ? Array("Transfer-Encoding: chunked\r\n".utf8) : contentLengthLines
+        if !isFramingUnambiguous { head += Array("Connection: close\r\n".utf8) }
+        repairedHead = head + [Octet.carriageReturn, Octet.lineFeed]
     }
 }
 
@@ -137,18 +137,18 @@ extension HeadParser {
     ///
     /// - Returns: The result, with the head's length in `bytes`. On `.complete`, also the repaired head, to which the
     ///   ranges of `response` and the headers refer.
-    package func parseLooseResponse(
+    package func parseLenientResponse(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
         requestMethod: Method
     ) -> (outcome: HeadParseResult, head: [UInt8]) {
-        var loose = LenientHeadParser()
-        switch loose.read(bytes, limits: limits) {
+        var lenient = LenientHeadParser()
+        switch lenient.read(bytes, limits: limits) {
         case .incomplete: return (.incomplete, [])
         case .failed(let error): return (.failed(error), [])
         case .complete(let length):
-            let text = loose.text
-            let room = HeadLimits(headerSize: text.count + 1, headerFields: limits.headerFields + 2)
+            let text = lenient.repairedHead
+            let room = HeadLimits(headerSize: text.count + 1, headerCount: limits.headerCount + 2)
             let outcome = text.withUnsafeBytes { parseResponse($0, limits: room, requestMethod: requestMethod) }
             if case .failed(let error) = outcome { return (.failed(error), []) }
             return (.complete(length: length), text)
@@ -156,13 +156,13 @@ extension HeadParser {
     }
 
     /// Parses a response head strictly, then leniently, for callers that only need `response`.
-    package func parseAnswer(
+    package func parseResponseWithFallback(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
         requestMethod: Method
     ) -> HeadParseResult {
         let outcome = parseResponse(bytes, limits: limits, requestMethod: requestMethod)
         guard case .failed = outcome else { return outcome }
-        return parseLooseResponse(bytes, limits: limits, requestMethod: requestMethod).outcome
+        return parseLenientResponse(bytes, limits: limits, requestMethod: requestMethod).outcome
     }
 }

@@ -25,7 +25,7 @@ struct LenientLineReader {
     /// Returns the next line without its terminator, or nil if more bytes are needed.
     ///
     /// With `allowsFolding`, a following line that begins with whitespace continues this one.
-    mutating func next(mayGoOn: Bool = true) -> UnsafeRawBufferPointer? {
+    mutating func next(allowsFolding: Bool = true) -> UnsafeRawBufferPointer? {
         var (end, isBare) = (position, false)
         while true {
             guard let lineFeed = bytes[end...].firstIndex(of: Octet.lineFeed) else { return nil }
@@ -33,7 +33,7 @@ struct LenientLineReader {
             if !hasReturn { isBare = true }
             let line = UnsafeRawBufferPointer(rebasing: bytes[position..<(hasReturn ? lineFeed - 1 : lineFeed)])
             end = lineFeed + 1
-            if mayGoOn, !line.isEmpty {
+            if allowsFolding, !line.isEmpty {
                 guard end < bytes.count else { return nil }
                 if ByteClass.isBlank(bytes[end]) { continue }
             }

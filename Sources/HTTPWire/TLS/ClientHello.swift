@@ -7,9 +7,9 @@ package struct ClientHello: Equatable, Sendable {
     /// The offered ALPN protocols, in the client's order (RFC 7301).
     package var protocols: [String]
     /// The key types for which the client supports a signature algorithm.
-    package var keyKinds = CertificateKeyTypes.all
+    package var keyTypes = CertificateKeyTypes.all
     /// Whether the client offers TLS 1.3.
-    package var speaksTLS13 = false
+    package var supportsTLS13 = false
 
     package init(serverName: String?, protocols: [String] = []) {
         self.serverName = serverName
@@ -56,13 +56,13 @@ package struct ClientHello: Equatable, Sendable {
             case Extension.versions:
                 var list = data
                 let versions = list.vector(lengthBytes: 1)?.bytes ?? UnsafeRawBufferPointer(start: nil, count: 0)
-                speaksTLS13 = stride(from: 0, to: versions.count - 1, by: 2)
+                supportsTLS13 = stride(from: 0, to: versions.count - 1, by: 2)
                     .contains { versions[$0] == 3 && versions[$0 + 1] == 4 }
             default:
                 break
             }
         }
-        keyKinds = CertificateKeyTypes(algorithms: algorithms, suites: suites, speaksTLS13: speaksTLS13)
+        keyTypes = CertificateKeyTypes(algorithms: algorithms, suites: suites, supportsTLS13: supportsTLS13)
     }
 
     /// Parses the SNI extension, which must hold exactly one name; nil if malformed.

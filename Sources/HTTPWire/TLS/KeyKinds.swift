@@ -41,10 +41,10 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
     ///   - algorithms: The `signature_algorithms` extension (RFC 8446 section 4.2.3), if present.
     ///   - suites: The cipher suites, which in TLS 1.2 also imply a key type.
     ///   - supportsTLS13: Whether the client offers TLS 1.3.
-    init(algorithms: TLSCursor?, suites: TLSCursor, speaksTLS13: Bool) {
+    init(algorithms: TLSCursor?, suites: TLSCursor, supportsTLS13: Bool) {
         var kinds: Self = algorithms == nil ? .all : []
-        for algorithm in algorithms?.numbers ?? [] { kinds.formUnion(Self.signed(by: algorithm, speaksTLS13)) }
-        if !speaksTLS13 {
+        for algorithm in algorithms?.numbers ?? [] { kinds.formUnion(Self.signed(by: algorithm, supportsTLS13)) }
+        if !supportsTLS13 {
             var named: Self = []
             for suite in suites.numbers { named.formUnion(Self.named(by: suite)) }
             kinds.formIntersection(named)
@@ -53,14 +53,14 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
         self = kinds.isEmpty ? .all : kinds
     }
 
-    private static func signed(by algorithm: Int, _ speaksTLS13: Bool) -> Self {
+    private static func signed(by algorithm: Int, _ supportsTLS13: Bool) -> Self {
         switch algorithm {
         case 0x0804, 0x0805, 0x0806: .rsa
-        case 0x0201, 0x0401, 0x0501, 0x0601: speaksTLS13 ? [] : .rsa
-        case 0x0403: speaksTLS13 ? .p256 : .ecdsa
-        case 0x0503: speaksTLS13 ? .p384 : .ecdsa
-        case 0x0603: speaksTLS13 ? .p521 : .ecdsa
-        case 0x0203: speaksTLS13 ? [] : .ecdsa
+        case 0x0201, 0x0401, 0x0501, 0x0601: supportsTLS13 ? [] : .rsa
+        case 0x0403: supportsTLS13 ? .p256 : .ecdsa
+        case 0x0503: supportsTLS13 ? .p384 : .ecdsa
+        case 0x0603: supportsTLS13 ? .p521 : .ecdsa
+        case 0x0203: supportsTLS13 ? [] : .ecdsa
         case 0x0807: .ed25519
         default: []
         }

@@ -43,68 +43,68 @@ struct RewrittenPath {
     var earlier: [Self] = []
 
     /// Whether a condition on the rewritten path can be translated into one on the original path.
-    func canFollow(_ expression: ConditionExpression) -> Bool {
+    func canTranslate(_ expression: ConditionExpression) -> Bool {
         switch expression {
         case .condition(let condition):
             condition.subject != .path
-                || earlier.allSatisfy { $0.canFollow(expression) }
+                || earlier.allSatisfy { $0.canTranslate(expression) }
                     && condition.patterns.allSatisfy { pattern in
-                        asked(for: pattern).map { before in earlier.allSatisfy { $0.canFollow(before) } } ?? false
+                        originalPaths(for: pattern).map { before in earlier.allSatisfy { $0.canTranslate(before) } } ?? false
                     }
-        case .not(let inner): canFollow(inner)
-        case .all(let parts), .any(let parts): parts.allSatisfy(canFollow)
+        case .not(let inner): canTranslate(inner)
+        case .all(let parts), .any(let parts): parts.allSatisfy(canTranslate)
         case .constant, .secure, .port, .unknown: true
         }
     }
 
     /// Whether all conditions of a step can be translated.
-    func canFollow(_ step: RoutingStep) -> Bool {
+    func canTranslate(_ step: RoutingStep) -> Bool {
         switch step {
-        case .route(let when, _): canFollow(when)
-        case .group(let when, let inner): canFollow(when) && inner.allSatisfy(canFollow)
+        case .route(let when, _): canTranslate(when)
+        case .group(let when, let inner): canTranslate(when) && inner.allSatisfy(canTranslate)
         }
     }
 
     /// Translates the expression to test the original path.
     ///
     /// Untranslatable conditions are left unchanged.
-    func seen(in expression: ConditionExpression) -> ConditionExpression {
+    func undoingRewrite(in expression: ConditionExpression) -> ConditionExpression {
         switch expression {
-        case .condition(let condition) where condition.subject == .path && canFollow(expression):
+        case .condition(let condition) where condition.subject == .path && canTranslate(expression):
             let plain = ConditionExpression.condition(.path, condition.patterns)
-            let asked = ConditionExpression.any(condition.patterns.compactMap(asked)).resolved(.init())
-            guard asked != plain else { return seenEarlier(expression) }
+            let original = ConditionExpression.any(condition.patterns.compactMap(originalPaths)).resolved(.init())
+            guard original != plain else { return undoingEarlierRewrites(expression) }
             // Most conditions do not overlap the rewritten paths, so they need no negated term.
-            let isApart = condition.patterns.allSatisfy(isApart)
-            let others = isApart ? seenEarlier(plain) : .all([.not(when), seenEarlier(plain)])
-            let holds = asked == .constant(false) ? others : .any([.all([when, seenEarlier(asked)]), others])
+            let isDisjoint = condition.patterns.allSatisfy(isDisjoint)
+            let others = isDisjoint ? undoingEarlierRewrites(plain) : .all([.not(when), undoingEarlierRewrites(plain)])
+            let holds = original == .constant(false) ? others : .any([.all([when, undoingEarlierRewrites(original)]), others])
             return condition.isNegated ? .not(holds) : holds
-        case .not(let inner): return .not(seen(in: inner))
-        case .all(let parts): return .all(parts.map(seen))
-        case .any(let parts): return .any(parts.map(seen))
+        case .not(let inner): return .not(undoingRewrite(in: inner))
+        case .all(let parts): return .all(parts.map(undoingRewrite))
+        case .any(let parts): return .any(parts.map(undoingRewrite))
         case .constant, .condition, .secure, .port, .unknown: return expression
         }
     }
 
     /// Translates all conditions of a step to test the original path.
-    func seen(in step: RoutingStep) -> RoutingStep {
+    func undoingRewrite(in step: RoutingStep) -> RoutingStep {
         switch step {
-        case .route(let when, let route): .route(seen(in: when), route)
-        case .group(let when, let inner): .group(seen(in: when), inner.map(seen))
+        case .route(let when, let route): .route(undoingRewrite(in: when), route)
+        case .group(let when, let inner): .group(undoingRewrite(in: when), inner.map(undoingRewrite))
         }
     }
 
-    private func seenEarlier(_ expression: ConditionExpression) -> ConditionExpression { earlier.reduce(expression) { $1.seen(in: $0) } }
+    private func undoingEarlierRewrites(_ expression: ConditionExpression) -> ConditionExpression { earlier.reduce(expression) { $1.undoingRewrite(in: $0) } }
 
     /// The original paths that match the pattern after this rewrite, or nil if unknown.
-    private func asked(for pattern: Pattern) -> ConditionExpression? {
+    private func originalPaths(for pattern: Pattern) -> ConditionExpression? {
         switch kind {
         case .fixed(let path):
             return .constant(pattern.matches(path) == true)
         case .prefix(let old, let new):
             if pattern.kind == .suffix, !pattern.text.contains("/") { return .condition(.path, [pattern]) }
             guard [.exact, .prefix].contains(pattern.kind) else { return nil }
-            let (text, start) = (pattern.folded(pattern.text), pattern.folded(new))
+            let (text, start) = (pattern.caseFolded(pattern.text), pattern.caseFolded(new))
             if pattern.kind == .prefix, start.hasPrefix(text) { return .constant(true) }
             guard text.hasPrefix(start) else { return .constant(false) }
             var earlier = pattern
@@ -115,9 +115,9 @@ struct RewrittenPath {
     }
 
     /// Whether the pattern matches none of the paths that get rewritten.
-    private func isApart(_ pattern: Pattern) -> Bool {
+    private func isDisjoint(_ pattern: Pattern) -> Bool {
         guard case .prefix(let old, _) = kind, [.exact, .prefix].contains(pattern.kind) else { return false }
-        let (text, start) = (pattern.folded(pattern.text), pattern.folded(old))
+        let (text, start) = (pattern.caseFolded(pattern.text), pattern.caseFolded(old))
         return !text.hasPrefix(start) && !start.hasPrefix(text)
     }
 }
@@ -127,30 +127,30 @@ extension ImportedRoute {
     var newPath: RewrittenPath.Kind? {
         if let path = settings["rewrite.path"]?.text { return RewrittenPath.Kind(template: path) }
         guard let new = settings["rewrite.path_prefix"]?.text else { return nil }
-        return meaning.prefix.map { .prefix(old: $0.asFolder, new: new.asFolder) } ?? .other
+        return captures.prefix.map { .prefix(old: $0.withTrailingSlash, new: new.withTrailingSlash) } ?? .other
     }
 
     /// Combines consecutive path rewrites, if a single rewrite can express them.
-    mutating func join(_ changes: [RewrittenPath.Kind]) {
+    mutating func combineRewrites(_ changes: [RewrittenPath.Kind]) {
         guard changes.count > 1 else { return }
         switch changes.dropFirst().reduce(changes[0], { $0.followed(by: $1) }) {
         case .fixed(let path):
             (settings["rewrite.path"], settings["rewrite.path_prefix"]) = (.text(path), nil)
-            meaning = PathCaptures()
+            captures = PathCaptures()
         case .prefix(let old, let new):
             settings["rewrite.path"] = nil
-            settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutFinalSlash(new))
-            meaning = PathCaptures(prefix: old)
+            settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutTrailingSlash(new))
+            captures = PathCaptures(prefix: old)
         case .other: break
         }
     }
 }
 
 extension String {
-    var asFolder: String { hasSuffix("/") ? self : self + "/" }
+    var withTrailingSlash: String { hasSuffix("/") ? self : self + "/" }
 }
 
 extension Pattern {
     /// Lowercases the string if the pattern ignores case.
-    fileprivate func folded(_ text: String) -> String { ignoresCase ? text.lowercased() : text }
+    fileprivate func caseFolded(_ text: String) -> String { ignoresCase ? text.lowercased() : text }
 }

@@ -7,31 +7,31 @@ struct SimplifiedRewrite {
     /// The new prefix, if only a prefix is replaced.
     var prefix: String?
     /// The old prefix, if only a prefix is replaced.
-    private(set) var replaced: String?
+    private(set) var replacedPrefix: String?
     /// The full-path regex whose capture groups the target references.
     let expression: String
 
     init(_ expression: String, _ target: String) {
         self.target = target
-        self.expression = Pattern(kind: .expression, text: expression).expression
-        condition = .condition(.path, [Pattern(kind: .expression, text: expression)])
+        self.expression = Pattern(kind: .regexSearch, text: expression).regex
+        condition = .condition(.path, [Pattern(kind: .regexSearch, text: expression)])
         let core = expression.trimmingPrefix("^")
         switch core.hasSuffix("$") ? core.dropLast() : core {
         case "/" where core.hasSuffix("$"): condition = .condition(.path, [.exact("/")])
         case "", "/", ".*", "/.*": condition = .constant(true)
-        case "(.*)", "(.+)", "(/.*)": whole(target.replacing("$1", with: "$uri"))
-        case "/(.*)", "/(.+)", "/?(.*)": whole(target.replacing("/$1", with: "$uri"))
+        case "(.*)", "(.+)", "(/.*)": replaceWholePath(target.replacing("$1", with: "$uri"))
+        case "/(.*)", "/(.+)", "/?(.*)": replaceWholePath(target.replacing("/$1", with: "$uri"))
         default: replacePrefix(String(core))
         }
     }
 
     /// The effect of the rewrite on later conditions.
     var kind: RewrittenPath.Kind {
-        guard let prefix, let replaced else { return .init(template: target.replacing("$uri", with: "${path}")) }
-        return .prefix(old: replaced.asFolder, new: prefix.asFolder)
+        guard let prefix, let replacedPrefix else { return .init(template: target.replacing("$uri", with: "${path}")) }
+        return .prefix(old: replacedPrefix.withTrailingSlash, new: prefix.withTrailingSlash)
     }
 
-    private mutating func whole(_ target: String) {
+    private mutating func replaceWholePath(_ target: String) {
         guard !target.contains("$1") else { return }
         (condition, self.target) = (.constant(true), target)
     }
@@ -49,8 +49,8 @@ struct SimplifiedRewrite {
         }
         let rest = String(target.dropLast(ending.count))
         prefix = rest.isEmpty ? "/" : rest
-        let old = MatchBuilder.withoutFinalSlash(String(match.output.1))
-        replaced = old
+        let old = MatchBuilder.withoutTrailingSlash(String(match.output.1))
+        replacedPrefix = old
         condition = .condition(.path, [Pattern(kind: .prefix, text: old + "/")])
     }
 }

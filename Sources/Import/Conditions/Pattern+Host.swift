@@ -4,7 +4,7 @@ extension Pattern {
     /// Adapts patterns that match the full `Host` header to `match.host`, which excludes the port.
     ///
     /// Exact names and suffixes that start with a dot are kept, and are compared without the port.
-    static func ofHostField(_ patterns: [Self]) -> [Self] {
+    static func forHostHeader(_ patterns: [Self]) -> [Self] {
         let names = Set(patterns.filter { $0.kind == .exact && !$0.hasPort }.map { $0.text.lowercased() })
         return patterns.compactMap { pattern in
             switch pattern.kind {
@@ -16,7 +16,7 @@ extension Pattern {
                 if pattern.hasPort, names.contains(name.lowercased()) { return nil }
             default: break
             }
-            return Self(kind: .whole, text: Self(kind: pattern.kind, text: pattern.text).expression)
+            return Self(kind: .whole, text: Self(kind: pattern.kind, text: pattern.text).regex)
         }
     }
 
@@ -28,9 +28,9 @@ extension Pattern {
     /// Converts a regex such as `^(.+\.)?example\.com$` to exact and suffix patterns.
     ///
     /// Other patterns are unchanged.
-    var plainNames: [Self] {
+    var hostnamePatterns: [Self] {
         let form = #/(?:\^?(\(\.[*+]\\\.\)\??|\.[*+]\\\.)|\^)((?:[A-Za-z0-9_-]|\\\.)+)\$/#
-        guard kind == .expression, let parts = text.wholeMatch(of: form)?.output else { return [self] }
+        guard kind == .regexSearch, let parts = text.wholeMatch(of: form)?.output else { return [self] }
         let name = String(parts.2.replacing("\\", with: ""))
         let below = Self(kind: .suffix, text: "." + name)
         guard let start = parts.1 else { return [.exact(name)] }

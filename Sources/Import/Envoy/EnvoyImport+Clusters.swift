@@ -7,7 +7,7 @@ extension EnvoyImporter {
     func readCluster(_ cluster: YAMLDocument) {
         let index = site.pool(named: NameSanitizer.name(cluster["name"]?.text ?? "web"))
         var pool = site.pools[index]
-        pool.comments = account(cluster, "cluster")
+        pool.comments = reportDirectives(cluster, "cluster")
         let algorithms = [
             "LEAST_REQUEST": "least_connections", "RANDOM": "random", "RING_HASH": "consistent_hash",
             "MAGLEV": "maglev",
@@ -15,22 +15,22 @@ extension EnvoyImporter {
         pool.settings["algorithm"] = cluster["lb_policy"]?.text.flatMap { algorithms[$0.uppercased()] }.map {
             .text($0)
         }
-        if speaksHTTP2(cluster) { pool.settings["protocol"] = "h2" }
+        if usesHTTP2(cluster) { pool.settings["protocol"] = "h2" }
         let backends = backends(cluster)
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         let checks = cluster["health_checks"]?.elements ?? []
-        pool.settings["health_check"] = checks.first.map { check($0, of: cluster) }
+        pool.settings["health_check"] = checks.first.map { healthCheck($0, of: cluster) }
         if checks.count > 1 {
             pool.comments.append(
                 remarks.add(
                     .changed,
                     "health_checks",
-                    at: place(checks[1].line),
+                    at: position(checks[1].line),
                     "a pool has one health_check; only the first is imported"
                 )
             )
         }
-        if let ejection = cluster["outlier_detection"] { pool.settings["passive_health"] = Self.ejection(ejection) }
+        if let ejection = cluster["outlier_detection"] { pool.settings["passive_health"] = Self.passiveHealth(ejection) }
         // 5 s is Envoy's default.
         let connect = cluster["connect_timeout"]?.duration
         if let connect { pool.settings["timeouts.connect"] = connect }
@@ -76,18 +76,18 @@ extension EnvoyImporter {
         for case (let key, let value?) in values {
             if site.settings[key] == nil { site.settings[key] = value }
             let advice = "\(key) applies to all pools; the first value in the file is used"
-            remarks.add(.changed, "name servers", at: place(level.line), advice)
+            remarks.add(.changed, "name servers", at: position(level.line), advice)
         }
     }
 
-    private func speaksHTTP2(_ cluster: YAMLDocument) -> Bool {
+    private func usesHTTP2(_ cluster: YAMLDocument) -> Bool {
         if cluster["http2_protocol_options"] != nil { return true }
         let options = cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? []
         return options.contains { $0["explicit_http_config", "http2_protocol_options"] != nil }
     }
 
     private func backends(_ cluster: YAMLDocument) -> [Setting] {
-        let isOne = cluster["type"]?.text?.uppercased() == "LOGICAL_DNS"
+        let isLogicalDNS = cluster["type"]?.text?.uppercased() == "LOGICAL_DNS"
         var backends: [Setting] = []
         for group in cluster["load_assignment", "endpoints"]?.elements ?? [] {
             for endpoint in group["lb_endpoints"]?.elements ?? [] {
@@ -100,7 +100,7 @@ extension EnvoyImporter {
                 settings["backup"] = group["priority"]?.text.flatMap(Int.init).flatMap {
                     $0 > 0 ? .text("\(min($0, 16))") : nil
                 }
-                if isOne, address.text.contains(where: \.isLetter), !address.text.hasPrefix("[") {
+                if isLogicalDNS, address.text.contains(where: \.isLetter), !address.text.hasPrefix("[") {
                     settings["addresses"] = "one"
                 }
                 backends.append(settings.entries.count == 1 ? .text(address.text) : .mapping(settings))
@@ -111,7 +111,7 @@ extension EnvoyImporter {
 
     // MARK: Health
 
-    private func check(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
+    private func healthCheck(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
         var settings = Settings()
         if let http = check["http_health_check"] {
             settings["method"] = http["method"]?.text.flatMap { $0 == "GET" ? nil : .text($0) }
@@ -132,9 +132,9 @@ extension EnvoyImporter {
             settings["service"] = call["service_name"]?.text.map { .text($0) }
         } else {
             settings["type"] = "tcp"
-            if let answer = check["tcp_health_check", "receive"]?.elements.first?["text"]?.text {
+            if let response = check["tcp_health_check", "receive"]?.elements.first?["text"]?.text {
                 settings["send.hex"] = check["tcp_health_check", "send", "text"]?.text.map { .text($0) }
-                settings["expect.hex"] = .text(answer)
+                settings["expect.hex"] = .text(response)
             }
         }
         settings["interval"] = check["interval"]?.duration
@@ -144,7 +144,7 @@ extension EnvoyImporter {
         return .mapping(settings)
     }
 
-    private static func ejection(_ detection: YAMLDocument) -> Setting? {
+    private static func passiveHealth(_ detection: YAMLDocument) -> Setting? {
         var settings = Settings()
         let failures = detection["consecutive_5xx"] ?? detection["consecutive_gateway_failure"]
         settings["consecutive_failures"] = failures?.text.map { .text($0) }
@@ -161,7 +161,7 @@ extension EnvoyImporter {
         guard let context = cluster.tlsContext else { return }
         let common = context["common_tls_context"]
         var tls = Settings()
-        let checks = common.flatMap(validation)
+        let checks = common.flatMap(validationContext)
         // Envoy verifies no certificate unless a CA is configured.
         if let authorities = checks?["trusted_ca"] {
             // If the CA is not a file, name a missing file, so that the pool does not trust other CAs.
@@ -173,7 +173,7 @@ extension EnvoyImporter {
         }
         for entry in checks?.entries ?? [] where !["trusted_ca", "max_verify_depth"].contains(entry.key) {
             let advice = "a backend's certificate is verified by tls.ca and tls.server_name alone"
-            pool.comments.append(remarks.add(.missing, entry.key, at: place(entry.line), advice))
+            pool.comments.append(remarks.add(.missing, entry.key, at: position(entry.line), advice))
         }
         tls["server_name"] = context["sni"]?.text.map { .text($0) }
         let pair = common?["tls_certificates"]?.elements.first

@@ -4,18 +4,18 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// Headers that Apus adds if they are absent.
-    private static let own: Set = ["x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto"]
+    private static let automaticHeaders: Set = ["x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto"]
 
-    func fields(_ level: YAMLDocument, _ isForwarded: Bool, _ settings: inout Settings) {
+    func readHeaders(_ level: YAMLDocument, _ isForwarded: Bool, _ settings: inout Settings) {
         if isForwarded, let names = level["internal_only_headers"]?.elements.compactMap(\.text), !names.isEmpty {
             settings.append(names.map { .text($0) }, to: ["request_headers", "remove"])
         }
         for direction in isForwarded ? ["request", "response"] : ["response"] {
-            for field in level["\(direction)_headers_to_add"]?.elements ?? [] {
-                guard let name = field["header", "key"]?.text, let value = field["header", "value"]?.text else {
+            for header in level["\(direction)_headers_to_add"]?.elements ?? [] {
+                guard let name = header["header", "key"]?.text, let value = header["header", "value"]?.text else {
                     continue
                 }
-                let action = field["append_action"]?.text ?? (field["append"]?.text == "false" ? "OVERWRITE" : "APPEND")
+                let action = header["append_action"]?.text ?? (header["append"]?.text == "false" ? "OVERWRITE" : "APPEND")
                 add(name, Self.template(value), action, direction, &settings)
             }
             let removed = (level["\(direction)_headers_to_remove"]?.elements ?? []).compactMap {
@@ -33,9 +33,9 @@ extension EnvoyImporter {
         _ settings: inout Settings
     ) {
         let isRequest = direction == "request"
-        let isOwn = isRequest && Self.own.contains(name.lowercased())
+        let isAutomatic = isRequest && Self.automaticHeaders.contains(name.lowercased())
         switch action {
-        case "ADD_IF_ABSENT" where isOwn: return
+        case "ADD_IF_ABSENT" where isAutomatic: return
         case "ADD_IF_ABSENT" where isRequest && !value.contains("${"):
             settings[["request_headers", "set", name]] = .text("${header:\(name.lowercased())|\(value)}")
         case "ADD_IF_ABSENT" where !isRequest:
@@ -46,7 +46,7 @@ extension EnvoyImporter {
             // A route's rules replace the listener's, which remove the backend's Server header.
             if settings["response_rules"] == nil { settings["response_rules"] = [["headers": ["remove": "server"]]] }
             settings.append([rule], to: ["response_rules"])
-        case _ where action.hasPrefix("OVERWRITE") || isOwn:
+        case _ where action.hasPrefix("OVERWRITE") || isAutomatic:
             settings[["\(direction)_headers", "set", name]] = .text(value)
         default: settings.append([.text(value)], to: ["\(direction)_headers", "add", name])
         }
@@ -61,10 +61,10 @@ extension EnvoyImporter {
         ]
         return text.replacing(#/%([A-Z_]+)(?:\(([^)]*)\))?%/#) { match in
             let name = String(match.output.1)
-            if name == "REQ", let field = match.output.2 {
+            if name == "REQ", let header = match.output.2 {
                 return ["X-REQUEST-ID": "${request_id}", ":AUTHORITY": "${host}", ":PATH": "${path}"][
-                    field.uppercased()
-                ] ?? "${header:\(field)}"
+                    header.uppercased()
+                ] ?? "${header:\(header)}"
             }
             return names[name].map { "${\($0)}" } ?? String(match.output.0)
         }

@@ -5,55 +5,55 @@ import ApusConfiguration
 extension EnvoyImporter {
     func readListener(_ document: YAMLDocument) {
         guard let address = Self.address(document["address"]) else {
-            remarks.add(.missing, "listener", at: place(document.line), "no supported listen address")
+            remarks.add(.missing, "listener", at: position(document.line), "no supported listen address")
             return
         }
-        var comments = account(document, "listener")
+        var comments = reportDirectives(document, "listener")
         let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
         if isUDP {
             let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
-            comments.append(remarks.add(.missing, "listener for UDP", at: place(document.line), advice))
+            comments.append(remarks.add(.missing, "listener for UDP", at: position(document.line), advice))
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
             site.hasListeners = true
             return site.comments += comments
         }
         let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
-        var listener = ImportedConfig.Listener(name: NameSanitizer.free(name, taken: site.listeners.map(\.name)), address: address.text)
+        var listener = ImportedConfig.Listener(name: NameSanitizer.unique(name, taken: site.listeners.map(\.name)), address: address.text)
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
         var steps: [RoutingStep] = []
         var isSecure = false
         for chain in chains {
-            comments += account(chain, "filter_chain")
+            comments += reportDirectives(chain, "filter_chain")
             if readTLS(chain, &listener) { isSecure = true }
             let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
-            let others = self.others(chain["filter_chain_match"])
-            let guards = certificateGuards(chain, among: chains, &listener)
+            let others = self.otherConditions(chain["filter_chain_match"])
+            let guards = clientCertificateChecks(chain, among: chains, &listener)
             for filter in chain["filters"]?.elements ?? [] {
                 let config = filter["typed_config"] ?? filter["config"] ?? filter
                 switch filter["name"]?.text?.split(separator: ".").last {
                 case "http_connection_manager":
-                    let inner = guards + requests(config, &listener)
-                    steps.append(.group(.all([Self.names(names, .host), others]).resolvedAlone, inner))
+                    let inner = guards + readConnectionManager(config, &listener)
+                    steps.append(.group(.all([Self.names(names, .host), others]).simplified, inner))
                 case "tcp_proxy":
                     listener.kind = .tcp
-                    comments += account(config, "tcp_proxy")
+                    comments += reportDirectives(config, "tcp_proxy")
                     listener.settings["timeouts.idle"] = config["idle_timeout"]?.duration ?? "1h"
                     let shares = config["weighted_clusters", "clusters"]?.elements ?? []
                     if shares.count > 1 {
                         let advice = "all connections go to the first cluster"
-                        remarks.add(.changed, "weighted_clusters", at: place(config.line), advice)
+                        remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
                     }
                     if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
-                        let when = ConditionExpression.all([Self.names(names, .serverName), others]).resolvedAlone
+                        let when = ConditionExpression.all([Self.names(names, .serverName), others]).simplified
                         // TCP routes cannot match on a client certificate.
                         steps.append(.route(when, guards.isEmpty ? .pool(NameSanitizer.name(clusters)) : .status(403)))
                     }
                 case "rbac", "ext_authz", "client_ssl_auth", "wasm":
-                    steps += refused(filter, "add routes with match.client for the clients that may connect")
+                    steps += denyAll(filter, "add routes with match.client for the clients that may connect")
                 default:
                     let text = filter["name"]?.text ?? "filter"
-                    comments.append(remarks.add(.missing, text, at: place(filter.line), "has no equivalent"))
+                    comments.append(remarks.add(.missing, text, at: position(filter.line), "has no equivalent"))
                     if steps.isEmpty { listener.kind = .tcp }
                 }
             }
@@ -66,9 +66,9 @@ extension EnvoyImporter {
         }
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
-        listener.takesIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
-        let facts = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
-        listener.routes = RouteAssembler(facts: facts, kind: listener.kind, remarks: remarks).routes(of: steps)
+        listener.acceptsIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
+        let info = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
+        listener.routes = RouteAssembler(listenerInfo: info, kind: listener.kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
     }
 
@@ -79,20 +79,20 @@ extension EnvoyImporter {
     }
 
     /// The filter chain's match conditions other than SNI.
-    private func others(_ match: YAMLDocument?) -> ConditionExpression {
+    private func otherConditions(_ match: YAMLDocument?) -> ConditionExpression {
         let parts = (match?.entries ?? []).compactMap { entry -> ConditionExpression? in
             switch entry.key {
             case "server_names", "application_protocols": return nil
             case "transport_protocol":
-                let speaks = ConditionExpression.condition(.hello, [.anything])
+                let speaks = ConditionExpression.condition(.clientHello, [.anything])
                 return entry.document.text == "tls" ? speaks : .not(speaks)
             case "source_prefix_ranges":
                 let networks = entry.document.elements.compactMap { range in
                     range["address_prefix"]?.text.map { "\($0)/\(range["prefix_len"]?.text ?? "32")" }
                 }
-                return .condition(.client, networks.map { .exact(CIDRNotation.written($0)) })
+                return .condition(.client, networks.map { .exact(CIDRNotation.normalized($0)) })
             default:
-                remarks.add(.unserved, entry.key, at: place(entry.line), "add a listener for it")
+                remarks.add(.unserved, entry.key, at: position(entry.line), "add a listener for it")
                 return .unknown(entry.key)
             }
         }
@@ -100,11 +100,11 @@ extension EnvoyImporter {
     }
 
     private static func names(_ names: [String], _ subject: Condition.Subject) -> ConditionExpression {
-        names.isEmpty ? .constant(true) : .condition(subject, names.map(domain))
+        names.isEmpty ? .constant(true) : .condition(subject, names.map(domainPattern))
     }
 
     /// The pattern for a domain, which may begin with `*`.
-    static func domain(_ text: String) -> Pattern {
+    static func domainPattern(_ text: String) -> Pattern {
         if text.hasPrefix("*") { return Pattern(kind: .suffix, text: String(text.dropFirst())) }
         return text.hasSuffix("*") ? Pattern(kind: .prefix, text: String(text.dropLast())) : .exact(text)
     }
@@ -124,7 +124,7 @@ extension EnvoyImporter {
                 let key = pair["private_key", "filename"]?.text
             else {
                 let advice = "save the certificate and key to files and set their paths here"
-                listener.comments.append(remarks.add(.missing, "tls_certificates", at: place(pair.line), advice))
+                listener.comments.append(remarks.add(.missing, "tls_certificates", at: position(pair.line), advice))
                 listener.settings.append(
                     [["certificate": "/etc/apus/\(listener.name).pem"]],
                     to: ["tls", "certificates"]
@@ -136,7 +136,7 @@ extension EnvoyImporter {
                 to: ["tls", "certificates"]
             )
         }
-        let validation = common.flatMap(validation)
+        let validation = common.flatMap(validationContext)
         let isRequired = context["require_client_certificate"]?.isTrue ?? false
         if let authorities = validation?["trusted_ca", "filename"]?.text {
             listener.settings["tls.client_certificates.ca"] = .text(authorities)
@@ -158,7 +158,7 @@ extension EnvoyImporter {
     }
 
     /// The certificate validation context, inline or from a named SDS secret.
-    func validation(_ common: YAMLDocument) -> YAMLDocument? {
+    func validationContext(_ common: YAMLDocument) -> YAMLDocument? {
         let combined = common["combined_validation_context"]
         let secret = common["validation_context_sds_secret_config"] ?? combined?["validation_context_sds_secret_config"]
         return common["validation_context"] ?? secret?["name"]?.text.flatMap { secrets[$0]?["validation_context"] }
@@ -167,8 +167,8 @@ extension EnvoyImporter {
 
     // MARK: Requests
 
-    private func requests(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
-        listener.comments += account(manager, "http_connection_manager")
+    private func readConnectionManager(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
+        listener.comments += reportDirectives(manager, "http_connection_manager")
         listener.settings["timeouts.idle"] =
             (manager["common_http_protocol_options", "idle_timeout"] ?? manager["idle_timeout"])?.duration
         listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.duration
@@ -181,7 +181,7 @@ extension EnvoyImporter {
             site.addDefaults(["request_id": "true"], to: &listener.settings)
         }
         // By default Envoy passes the client's forwarding headers through.
-        if !(manager["use_remote_address"]?.isTrue ?? false) { site.listensToFronts = true }
+        if !(manager["use_remote_address"]?.isTrue ?? false) { site.passesForwardedHeaders = true }
         for log in manager["access_log"]?.elements ?? [] {
             let config = log["typed_config"] ?? log["config"]
             let path = config?["path"]?.text
@@ -189,7 +189,7 @@ extension EnvoyImporter {
                 remarks.add(
                     .missing,
                     "log_format",
-                    at: place(format.line),
+                    at: position(format.line),
                     "set log.access.format; json includes every field"
                 )
             }
@@ -201,7 +201,7 @@ extension EnvoyImporter {
             remarks.add(
                 .missing,
                 "xff_num_trusted_hops",
-                at: place(hops.line),
+                at: position(hops.line),
                 "name the proxies under trusted_proxies"
             )
         }
@@ -209,12 +209,12 @@ extension EnvoyImporter {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
         var steps: [RoutingStep] = []
-        (tokens, hasCORS) = (nil, false)
+        (jwtConfig, hasCORS) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.filter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
-        listener.comments += account(routes, "route_config")
-        streamTime = manager["stream_idle_timeout"]?.duration
-        return steps + hosts(routes, listener)
+        listener.comments += reportDirectives(routes, "route_config")
+        streamIdleTimeout = manager["stream_idle_timeout"]?.duration
+        return steps + virtualHostSteps(routes, listener)
     }
 
     /// The allowed upgrade protocols, or nil if none are configured.
@@ -229,49 +229,49 @@ extension EnvoyImporter {
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
         switch EnvoyFieldTable.filters[name] {
-        case .structure, .key:
-            if let config, EnvoyFieldTable.parts[name] != nil { listener.comments += account(config, name) }
+        case .handled, .key:
+            if let config, EnvoyFieldTable.nestedFields[name] != nil { listener.comments += reportDirectives(config, name) }
             if let passes = config?["pass_through_mode"], passes.isTrue {
-                remarks.add(.changed, "pass_through_mode", at: place(passes.line), "Apus responds with 200 itself")
+                remarks.add(.changed, "pass_through_mode", at: position(passes.line), "Apus responds with 200 itself")
             }
             if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
-                listener.settings["limits.body_size"] = .text(UnitConverter.written(bytes: size))
+                listener.settings["limits.body_size"] = .text(UnitConverter.formatted(bytes: size))
             }
             if let bucket = config?["token_bucket"],
                 let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text
             {
                 let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
-                remarks.add(.changed, "token_bucket", at: place(bucket.line), advice)
+                remarks.add(.changed, "token_bucket", at: position(bucket.line), advice)
                 listener.settings["rate_limit.requests"] = .text(tokens)
                 listener.settings["rate_limit.per"] = bucket["fill_interval"]?.duration
                 listener.settings["rate_limit.burst"] = bucket["max_tokens"]?.text.map { .text($0) }
             }
             if ["jwt_authn", "basic_auth", "ext_authz"].contains(name) {
-                return proof(name, filter, config, &listener)
+                return readAuthFilter(name, filter, config, &listener)
             }
             if name == "cors" { hasCORS = true }
             if ["compressor", "gzip"].contains(name) { listener.settings["compression"] = "true" }
-            if name == "health_check", let path = config?["headers"]?.elements.first.flatMap(Self.wanted)?.first,
+            if name == "health_check", let path = config?["headers"]?.elements.first.flatMap(Self.matcherPatterns)?.first,
                 path.kind == .exact
             {
                 return [.route(.condition(.path, [path]), .status(200))]
             }
             return []
         case .unneeded(let why):
-            remarks.add(.unneeded, text, at: place(filter.line), why)
+            remarks.add(.unneeded, text, at: position(filter.line), why)
             return []
-        case .by, .changed, .unserved: return []
+        case .byArguments, .changed, .unserved: return []
         case .refused(let advice):
             return [
                 .route(
                     .constant(true),
-                    .status(403, comments: [remarks.add(.refused, text, at: place(filter.line), advice)])
+                    .status(403, comments: [remarks.add(.refused, text, at: position(filter.line), advice)])
                 )
             ]
-        case .missing(let advice): listener.comments.append(remarks.add(.missing, text, at: place(filter.line), advice))
+        case .missing(let advice): listener.comments.append(remarks.add(.missing, text, at: position(filter.line), advice))
         case nil:
             listener.comments.append(
-                remarks.add(.missing, text, at: place(filter.line), "has no known equivalent")
+                remarks.add(.missing, text, at: position(filter.line), "has no known equivalent")
             )
         }
         return []

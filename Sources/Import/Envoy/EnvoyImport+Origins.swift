@@ -9,7 +9,7 @@ extension EnvoyImporter {
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.origins(of: match)
             if found.isEmpty {
-                remarks.add(.missing, "cors", at: place(match.line), "these origins are denied: set cors.origins")
+                remarks.add(.missing, "cors", at: position(match.line), "these origins are denied: set cors.origins")
             }
             for origin in found where !origins.contains(origin) { origins.append(origin) }
         }
@@ -45,10 +45,10 @@ extension EnvoyImporter {
         if let suffix = match["suffix"]?.text {
             return suffix.hasPrefix(".") ? ["https://*" + suffix, "http://*" + suffix] : []
         }
-        guard let expression = match["safe_regex", "regex"]?.text else { return [] }
-        let origins = CORSOriginRegex.origins(of: expression)
-        if !origins.isEmpty, expression.contains(#/[^\\]\.[^*+]/#) {
-            remarks.add(.changed, "cors", at: place(match.line), "a dot in an origin matches only a literal dot")
+        guard let regex = match["safe_regex", "regex"]?.text else { return [] }
+        let origins = CORSOriginRegex.origins(of: regex)
+        if !origins.isEmpty, regex.contains(#/[^\\]\.[^*+]/#) {
+            remarks.add(.changed, "cors", at: position(match.line), "a dot in an origin matches only a literal dot")
         }
         return origins
     }
@@ -56,15 +56,15 @@ extension EnvoyImporter {
 
 /// Expands a simple regex into the CORS origins that it matches.
 enum CORSOriginRegex {
-    private static let limit = 64
+    private static let maxOrigins = 64
 
     /// The origins, with `*` for any subdomain or port.
     ///
     /// Empty if the regex cannot be expressed this way.
-    static func origins(of expression: String) -> [String] {
-        var rest = expression.trimmingPrefix("^")
+    static func origins(of regex: String) -> [String] {
+        var rest = regex.trimmingPrefix("^")
         if rest.hasSuffix("$") { rest.removeLast() }
-        guard let texts = choices(&rest), rest.isEmpty else { return [] }
+        guard let texts = expandAlternatives(&rest), rest.isEmpty else { return [] }
         // `@` stands for any text, and `#` for any number.
         if texts.contains("@") || texts.contains("*") { return ["*"] }
         let origins = texts.flatMap { $0.hasPrefix("@.") ? ["https://" + $0, "http://" + $0] : [$0] }
@@ -75,7 +75,7 @@ enum CORSOriginRegex {
     }
 
     /// Expands the alternatives up to the end of the current group.
-    private static func choices(_ rest: inout Substring) -> [String]? {
+    private static func expandAlternatives(_ rest: inout Substring) -> [String]? {
         var done: [String] = []
         var texts = [""]
         while let next = rest.first, next != ")" {
@@ -84,19 +84,19 @@ enum CORSOriginRegex {
                 (done, texts) = (done + texts, [""])
                 continue
             }
-            guard var endings = part(&rest) else { return nil }
+            guard var endings = expandAtom(&rest) else { return nil }
             if rest.first == "?" {
                 rest.removeFirst()
                 endings.append("")
             }
             texts = texts.flatMap { text in endings.map { text + $0 } }
-            if done.count + texts.count > limit { return nil }
+            if done.count + texts.count > maxOrigins { return nil }
         }
         return done + texts
     }
 
     /// Expands one character, wildcard or group.
-    private static func part(_ rest: inout Substring) -> [String]? {
+    private static func expandAtom(_ rest: inout Substring) -> [String]? {
         if let wildcard = rest.prefixMatch(of: #/\.[*+]|(?:\\d|\[0-9\])[*+]/#)?.output {
             rest = rest[wildcard.endIndex...]
             return [wildcard.hasPrefix(".") ? "@" : "#"]
@@ -107,7 +107,7 @@ enum CORSOriginRegex {
         }
         guard let start = rest.prefixMatch(of: #/\((?:\?:)?/#)?.output else { return nil }
         rest = rest[start.endIndex...]
-        let texts = choices(&rest)
+        let texts = expandAlternatives(&rest)
         return rest.popFirst() == ")" ? texts : nil
     }
 }

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// The steps for all virtual hosts, most specific domain first.
-    func hosts(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
+    func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
         let hosts = config["virtual_hosts"]?.elements ?? []
         func rank(_ host: YAMLDocument) -> Int {
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
@@ -14,13 +14,13 @@ extension EnvoyImporter {
             \.element
         )
         return ordered.map { host in
-            let comments = account(host, "virtual_host")
+            let comments = reportDirectives(host, "virtual_host")
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             let isAny = domains.isEmpty || domains.contains("*")
             var steps: [RoutingStep] = []
             if let required = host["require_tls"], required.text != "NONE" {
                 if required.text != "ALL" {
-                    remarks.add(.changed, "require_tls", at: place(required.line), "internal clients need TLS, too")
+                    remarks.add(.changed, "require_tls", at: position(required.line), "internal clients need TLS, too")
                 }
                 var route = ImportedRoute(target: Settings())
                 route.target["redirect.scheme"] = "https"
@@ -30,24 +30,24 @@ extension EnvoyImporter {
             // A request that no route of its host matches does not go to the routes of other hosts.
             if !isAny { steps.append(.route(.constant(true), .status(404))) }
             return .group(
-                isAny ? .constant(true) : .condition(.host, Pattern.ofHostField(domains.map(Self.domain))),
+                isAny ? .constant(true) : .condition(.host, Pattern.forHostHeader(domains.map(Self.domainPattern))),
                 NginxImporter.commented(steps, comments)
             )
         }
     }
 
     private func step(_ document: YAMLDocument, _ host: YAMLDocument, _ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> RoutingStep {
-        for level in [config, host, document] { tellFilters(of: level) }
-        let comments = account(document, "route") + (document["match"].map { account($0, "match") } ?? [])
+        for level in [config, host, document] { reportPerFilterConfig(of: level) }
+        let comments = reportDirectives(document, "route") + (document["match"].map { reportDirectives($0, "match") } ?? [])
         var route = ImportedRoute(target: Settings())
-        if let answer = document["direct_response"] {
-            route = .status(answer["status"]?.text.flatMap(Int.init) ?? 200)
-            route.target["respond.body"] = (answer["body", "inline_string"] ?? answer["body", "inline_bytes"])?.text.map
+        if let response = document["direct_response"] {
+            route = .status(response["status"]?.text.flatMap(Int.init) ?? 200)
+            route.target["respond.body"] = (response["body", "inline_string"] ?? response["body", "inline_bytes"])?.text.map
             { .text($0) }
             if route.target["respond.body"] != nil { route.target["respond.headers.content-type"] = "text/plain" }
         } else if let redirect = document["redirect"] {
             route.target["redirect"] = Self.redirect(redirect)
-            route.comments = account(redirect, "redirect")
+            route.comments = reportDirectives(redirect, "redirect")
         } else if let action = document["route"] {
             route = self.action(action, of: host, document["match"], &route)
         } else {
@@ -56,33 +56,33 @@ extension EnvoyImporter {
         // The last mutation wins. By default Envoy applies the outermost level last.
         let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
         for level in isInnerLast ? [config, host, document] : [document, host, config] {
-            fields(level, route.isForwarded, &route.settings)
+            readHeaders(level, route.isProxied, &route.settings)
         }
         // A configured Content-Type header overrides Envoy's default.
         let named = ["set", "add"].flatMap { route.settings[["response_headers", $0]]?.settings.entries ?? [] }
         if named.contains(where: { $0.key.lowercased() == "content-type" }), route.target["respond.body"] != nil {
             route.target["respond.headers"] = nil
         }
-        if isOpen([document, host], listener) { route.settings["basic_auth"] = "off" }
-        if route.isForwarded, hasCORS {
+        if isAuthDisabled([document, host], listener) { route.settings["basic_auth"] = "off" }
+        if route.isProxied, hasCORS {
             let ofAction = document["route", "cors"]
-            let policy = [document, host].lazy.compactMap { $0["typed_per_filter_config"]?.filter("cors") }.first
+            let policy = [document, host].lazy.compactMap { $0["typed_per_filter_config"]?.filterConfig("cors") }.first
             route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(cors)
         }
         route.comments = comments + route.comments
-        route.origin = ImportedRoute.Origin(directive: "route", place: place(document.line))
+        route.origin = ImportedRoute.Origin(directive: "route", position: position(document.line))
         // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
-        let when = condition(document["match"], endsAnywhere: route.meaning.groups != nil)
-        if when.hasUnknown, !route.refuses {
+        let when = condition(document["match"], allowsPartialSegment: route.captures.groups != nil)
+        if when.hasUnknown, !route.deniesRequests {
             let advice = "its match has no equivalent: add a route"
-            let comment = remarks.add(.unserved, "match", at: place(document.line), advice)
+            let comment = remarks.add(.unserved, "match", at: position(document.line), advice)
             return .route(when, .unserved(comment))
         }
-        return asking(route, when: when, levels: [document, host, config])
+        return requiringJWT(route, when: when, levels: [document, host, config])
     }
 
     /// Reports unsupported `typed_per_filter_config`: everything except CORS, JWT and disabled authentication.
-    private func tellFilters(of level: YAMLDocument) {
+    private func reportPerFilterConfig(of level: YAMLDocument) {
         for entry in level["typed_per_filter_config"]?.entries ?? [] {
             let name = entry.key.split(separator: ".").last ?? ""
             let isOff =
@@ -91,7 +91,7 @@ extension EnvoyImporter {
             remarks.add(
                 .missing,
                 entry.key,
-                at: place(entry.line),
+                at: position(entry.line),
                 "the listener's settings also apply to these routes"
             )
         }
@@ -102,7 +102,7 @@ extension EnvoyImporter {
     /// Translates a route's `match`.
     ///
     /// With `allowsPartialSegment`, a prefix may end mid-segment.
-    func condition(_ match: YAMLDocument?, endsAnywhere: Bool) -> ConditionExpression {
+    func condition(_ match: YAMLDocument?, allowsPartialSegment: Bool) -> ConditionExpression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [ConditionExpression] = []
@@ -111,7 +111,7 @@ extension EnvoyImporter {
             parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
         }
         let prefix = match["prefix"]?.text
-        if endsAnywhere { path(.whole, prefix.map { Pattern.escaped($0) + "(.*)" }) } else { path(.prefix, prefix) }
+        if allowsPartialSegment { path(.whole, prefix.map { Pattern.escaped($0) + "(.*)" }) } else { path(.prefix, prefix) }
         path(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
         path(.exact, match["path"]?.text)
         path(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
@@ -119,8 +119,8 @@ extension EnvoyImporter {
             parts.append(.condition(.header("content-type"), [Pattern(kind: .prefix, text: "application/grpc")]))
         }
         for header in match["headers"]?.elements ?? [] {
-            guard let patterns = Self.wanted(header), let name = header["name"]?.text else {
-                remarks.add(.missing, "headers", at: place(header.line), "set match.headers")
+            guard let patterns = Self.matcherPatterns(header), let name = header["name"]?.text else {
+                remarks.add(.missing, "headers", at: position(header.line), "set match.headers")
                 parts.append(.unknown("headers"))
                 continue
             }
@@ -134,19 +134,19 @@ extension EnvoyImporter {
         }
         for parameter in match["query_parameters"]?.elements ?? [] {
             guard let name = parameter["name"]?.text else { continue }
-            parts.append(.condition(.query(name), Self.wanted(parameter) ?? [.anything]))
+            parts.append(.condition(.query(name), Self.matcherPatterns(parameter) ?? [.anything]))
         }
         return .all(parts)
     }
 
     /// The patterns of a header or query parameter matcher, or nil if the match type is unsupported.
-    static func wanted(_ matcher: YAMLDocument) -> [Pattern]? {
+    static func matcherPatterns(_ matcher: YAMLDocument) -> [Pattern]? {
         let text = matcher["string_match"] ?? matcher
         let ignoresCase = text["ignore_case"]?.isTrue ?? false
         let kinds: [(String, Pattern.Kind)] = [
             ("exact", .exact), ("exact_match", .exact), ("value", .exact), ("prefix", .prefix),
             ("prefix_match", .prefix),
-            ("suffix", .suffix), ("suffix_match", .suffix), ("contains", .part), ("contains_match", .part),
+            ("suffix", .suffix), ("suffix_match", .suffix), ("contains", .substring), ("contains_match", .substring),
         ]
         for (key, kind) in kinds {
             if let value = text[key]?.text { return [Pattern(kind: kind, text: value, ignoresCase: ignoresCase)] }
@@ -163,7 +163,7 @@ extension EnvoyImporter {
     private func action(_ action: YAMLDocument, of host: YAMLDocument, _ match: YAMLDocument?, _ route: inout ImportedRoute)
         -> ImportedRoute
     {
-        route.comments = account(action, "action")
+        route.comments = reportDirectives(action, "action")
         if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.name(cluster)) }
         let shares = (action["weighted_clusters", "clusters"]?.elements ?? []).compactMap { share -> Setting? in
             guard let name = share["name"]?.text else { return nil }
@@ -171,7 +171,7 @@ extension EnvoyImporter {
                 remarks.add(
                     .missing,
                     other.key,
-                    at: place(other.line),
+                    at: position(other.line),
                     "add a route for each weighted cluster, or handle this in the backend"
                 )
             }
@@ -208,7 +208,7 @@ extension EnvoyImporter {
         if let policy = action["retry_policy"] ?? host["retry_policy"] {
             route.settings["retries"] = retries(policy)
         }
-        if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamTime }
+        if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamIdleTimeout }
         site.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
         if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
             route.settings["mirror.pool"] = .text(NameSanitizer.name(cluster))
@@ -222,7 +222,7 @@ extension EnvoyImporter {
     private func map(replacing expression: String, with target: String, line: Int) -> String {
         let isAtStart = expression.hasPrefix("^")
         if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
-            remarks.add(.changed, "regex_rewrite", at: place(line), "only the first match in a path is replaced")
+            remarks.add(.changed, "regex_rewrite", at: position(line), "only the first match in a path is replaced")
         }
         // Group 1 captures the text before the match.
         let shift = isAtStart ? 0 : 1
@@ -230,7 +230,7 @@ extension EnvoyImporter {
         let rest = "${\(RegexCaptureGroups.count(in: expression) + shift + 1)}"
         let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
         let value = (isAtStart ? "" : "${1}") + text + rest
-        return made.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
+        return generatedMaps.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
     }
 
     private func readHashKey(_ action: YAMLDocument, _ route: ImportedRoute) {
@@ -261,17 +261,17 @@ extension EnvoyImporter {
             case "retriable-status-codes":
                 reasons += (policy["retriable_status_codes"]?.elements ?? []).compactMap { $0.text.map { .text($0) } }
             default:
-                remarks.add(.missing, "retry_on: \(reason)", at: place(policy.line), "unsupported retry condition")
+                remarks.add(.missing, "retry_on: \(reason)", at: position(policy.line), "unsupported retry condition")
             }
         }
         var settings = Settings()
         let unique = reasons.reduce(into: [Setting]()) { if !$0.contains($1) { $0.append($1) } }
         if !unique.isEmpty { settings["on"] = .list(unique) }
         let count = policy["num_retries"]?.text.flatMap(Int.init) ?? 1
-        settings["attempts"] = .text("\(min(count + 1, ValueConversion.attemptMax))")
-        if count >= ValueConversion.attemptMax {
+        settings["attempts"] = .text("\(min(count + 1, ValueConversion.maxAttempts))")
+        if count >= ValueConversion.maxAttempts {
             let advice = ValueConversion.attemptAdvice
-            remarks.add(.changed, "num_retries: \(count)", at: place(policy.line), advice)
+            remarks.add(.changed, "num_retries: \(count)", at: position(policy.line), advice)
         }
         settings["per_try_timeout"] = policy["per_try_timeout"]?.duration
         return .mapping(settings)
@@ -284,7 +284,7 @@ extension EnvoyImporter {
         settings["host"] = redirect["host_redirect"]?.text.map { .text($0) }
         settings["port"] = redirect["port_redirect"]?.text.map { .text($0) }
         settings["path"] = redirect["path_redirect"]?.text.map { .text($0) }
-        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text(MatchBuilder.withoutFinalSlash($0)) }
+        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text(MatchBuilder.withoutTrailingSlash($0)) }
         let statuses = ["FOUND": "302", "SEE_OTHER": "303", "TEMPORARY_REDIRECT": "307", "PERMANENT_REDIRECT": "308"]
         settings["status"] = redirect["response_code"]?.text.flatMap { statuses[$0] }.map { .text($0) }
         if redirect["strip_query"]?.isTrue ?? false { settings["strip_query"] = "true" }

@@ -6,29 +6,29 @@ extension EnvoyImporter {
     /// The step for a route, repeated for each JWT rule that may apply.
     ///
     /// `levels`: The route and its ancestors. The first with a JWT setting overrides the rules.
-    func asking(_ route: ImportedRoute, when: ConditionExpression, levels: [YAMLDocument]) -> RoutingStep {
-        guard let tokens else { return .route(when, route) }
+    func requiringJWT(_ route: ImportedRoute, when: ConditionExpression, levels: [YAMLDocument]) -> RoutingStep {
+        guard let jwtConfig else { return .route(when, route) }
         var route = route
         // Clients must not be able to spoof the JWT payload header.
-        let providers = tokens["providers"]?.entries.map(\.document) ?? []
-        for name in providers.compactMap({ $0["forward_payload_header"]?.text }) where route.isForwarded {
+        let providers = jwtConfig["providers"]?.entries.map(\.document) ?? []
+        for name in providers.compactMap({ $0["forward_payload_header"]?.text }) where route.isProxied {
             route.settings.append([.text(name)], to: ["request_headers", "remove"])
         }
-        if let own = levels.lazy.compactMap({ $0["typed_per_filter_config"]?.filter("jwt_authn") }).first {
+        if let own = levels.lazy.compactMap({ $0["typed_per_filter_config"]?.filterConfig("jwt_authn") }).first {
             if own["disabled"]?.isTrue ?? false { return .route(when, route) }
-            return .route(when, asking(route, for: requirement(of: own) ?? own))
+            return .route(when, requiringJWT(route, for: requirement(of: own) ?? own))
         }
         var steps: [RoutingStep] = []
-        for rule in tokens["rules"]?.elements ?? [] {
+        for rule in jwtConfig["rules"]?.elements ?? [] {
             let wanted = requirement(of: rule)
             let prefix = rule["match", "prefix"]?.text
             // A rule that requires no token must match exactly the same paths as in Envoy.
-            let applies = condition(rule["match"], endsAnywhere: wanted == nil && prefix != "/")
+            let applies = condition(rule["match"], allowsPartialSegment: wanted == nil && prefix != "/")
             guard !applies.hasUnknown else {
-                steps.append(.route(applies, refusal(rule, "its match has no equivalent: add routes with jwt")))
+                steps.append(.route(applies, rejection(rule, "its match has no equivalent: add routes with jwt")))
                 continue
             }
-            steps.append(.route(applies, wanted.map { asking(route, for: $0) } ?? route))
+            steps.append(.route(applies, wanted.map { requiringJWT(route, for: $0) } ?? route))
         }
         return .group(when, steps + [.route(.constant(true), route)])
     }
@@ -36,41 +36,41 @@ extension EnvoyImporter {
     /// A rule's requirement, its name if the name is undefined, or nil if the rule requires nothing.
     private func requirement(of rule: YAMLDocument) -> YAMLDocument? {
         let name = rule["requirement_name"]
-        let wanted = name.map { tokens?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
+        let wanted = name.map { jwtConfig?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
         return wanted.flatMap { $0.text == nil && $0.entries.isEmpty ? nil : $0 }
     }
 
     /// Makes the route require a JWT from one provider.
     ///
     /// Any other kind of requirement denies all requests.
-    private func asking(_ route: ImportedRoute, for wanted: YAMLDocument) -> ImportedRoute {
+    private func requiringJWT(_ route: ImportedRoute, for wanted: YAMLDocument) -> ImportedRoute {
         let choice = wanted["provider_and_audiences"] ?? wanted
-        guard let provider = choice["provider_name"]?.text.flatMap({ tokens?["providers"]?[$0] }) else {
-            return refusal(wanted, "a route supports only one JWT provider: set jwt on the route")
+        guard let provider = choice["provider_name"]?.text.flatMap({ jwtConfig?["providers"]?[$0] }) else {
+            return rejection(wanted, "a route supports only one JWT provider: set jwt on the route")
         }
-        if let narrow = provider.entries.first(where: { Self.conditionsOnTokens.contains($0.key) }) {
-            return refusal(
+        if let narrow = provider.entries.first(where: { Self.unsupportedJWTChecks.contains($0.key) }) {
+            return rejection(
                 narrow.document,
                 "\(narrow.key) has no equivalent: set jwt and check this in the backend"
             )
         }
         guard let settings = Self.settings(of: provider, audiences: choice["audiences"] ?? provider["audiences"]) else {
-            return refusal(provider, "save the keys to a file and set jwt.jwks_file")
+            return rejection(provider, "save the keys to a file and set jwt.jwks_file")
         }
         var route = route
-        route.comments += account(provider, "provider")
+        route.comments += reportDirectives(provider, "provider")
         let difference = "redirects and unmatched requests do not require a token"
-        remarks.add(.changed, "jwt_authn", at: place(tokens?.line ?? provider.line), difference)
+        remarks.add(.changed, "jwt_authn", at: position(jwtConfig?.line ?? provider.line), difference)
         guard route.target["redirect"] == nil else { return route }
         route.settings["jwt"] = .mapping(settings)
-        if route.isForwarded, !(provider["forward"]?.isTrue ?? false) {
+        if route.isProxied, !(provider["forward"]?.isTrue ?? false) {
             route.settings.append(["authorization"], to: ["request_headers", "remove"])
         }
         return route
     }
 
     /// Provider options that reject tokens which Apus would accept.
-    private static let conditionsOnTokens: Set = ["subjects", "require_expiration", "max_lifetime"]
+    private static let unsupportedJWTChecks: Set = ["subjects", "require_expiration", "max_lifetime"]
 
     /// The value of `jwt` for a provider; nil where its keys are neither in a file nor at a URL.
     private static func settings(of provider: YAMLDocument, audiences: YAMLDocument?) -> Settings? {
@@ -93,7 +93,7 @@ extension EnvoyImporter {
         return settings
     }
 
-    private func refusal(_ part: YAMLDocument, _ advice: String) -> ImportedRoute {
-        .status(403, comments: [remarks.add(.refused, "jwt_authn", at: place(part.line), advice)])
+    private func rejection(_ part: YAMLDocument, _ advice: String) -> ImportedRoute {
+        .status(403, comments: [remarks.add(.refused, "jwt_authn", at: position(part.line), advice)])
     }
 }

@@ -10,7 +10,7 @@ extension YAMLDocument {
     /// The entries of a mapping; none for anything else.
     var entries: [Entry] { if case .mapping(let entries) = value { entries } else { [] } }
     /// A filter's configuration, looked up by the last component of its dotted name.
-    func filter(_ name: String) -> YAMLDocument? {
+    func filterConfig(_ name: String) -> YAMLDocument? {
         entries.first { $0.key.split(separator: ".").last.map(String.init) == name }?.document
     }
     /// The TLS context of a filter chain or cluster, under its current or deprecated key.
@@ -23,7 +23,7 @@ extension YAMLDocument {
     /// The cluster with stray health check keys moved under `health_checks`.
     ///
     /// YAML copied from a web page may have lost its indentation.
-    fileprivate var withIndentedCheck: YAMLDocument {
+    fileprivate var withReindentedHealthCheck: YAMLDocument {
         guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
             self["interval"] != nil
         else {
@@ -50,7 +50,7 @@ extension YAMLDocument {
         return parts.compactMap { $0 }.isEmpty ? nil : parts.reduce(0) { $0 + ($1 ?? 0) }
     }
     /// The duration in Apus syntax, or nil if it is zero or invalid.
-    var duration: Setting? { milliseconds.flatMap(UnitConverter.written) }
+    var duration: Setting? { milliseconds.flatMap(UnitConverter.formatted) }
 }
 
 /// Imports Envoy configuration files.
@@ -61,13 +61,13 @@ final class EnvoyImporter {
     /// The file that is being read.
     private var file = ""
     /// Maps generated for use in templates.
-    let made = GeneratedMaps()
+    let generatedMaps = GeneratedMaps()
     /// Static secrets (certificates and CAs) by name.
     private(set) var secrets: [String: YAMLDocument] = [:]
     /// The default idle timeout for routes that set none.
-    var streamTime: Setting?
+    var streamIdleTimeout: Setting?
     /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
-    var tokens: YAMLDocument?
+    var jwtConfig: YAMLDocument?
     /// Whether the CORS filter is enabled.
     ///
     /// Without it, Envoy ignores CORS policies.
@@ -86,8 +86,8 @@ final class EnvoyImporter {
                 throw Importer.Failure(lines: error.errors.map(\.description))
             }
         }
-        site.add(maps: made.all)
-        site.tellDifferences(of: "Envoy")
+        site.add(maps: generatedMaps.all)
+        site.noteMatchDifferences(of: "Envoy")
         if site.listeners.contains(where: { $0.kind == .http }) {
             site.comments += [
                 "No x-envoy-* headers are sent to backends or clients.",
@@ -110,9 +110,9 @@ final class EnvoyImporter {
         if document["filter_chains"] != nil { return readListener(document) }
         let parts = ["load_assignment", "health_checks", "lb_policy", "outlier_detection", "circuit_breakers", "hosts"]
         if document["static_resources"] == nil, parts.contains(where: { document[$0] != nil }) {
-            return readCluster(document.withIndentedCheck)
+            return readCluster(document.withReindentedHealthCheck)
         }
-        site.comments += account(document, "bootstrap")
+        site.comments += reportDirectives(document, "bootstrap")
         readResolver(of: document)
         let resources = document["static_resources"] ?? document
         for secret in resources["secrets"]?.elements ?? [] { secrets[secret["name"]?.text ?? ""] = secret }
@@ -121,19 +121,19 @@ final class EnvoyImporter {
     }
 
     /// The position of a line in the current file.
-    func place(_ line: Int) -> FilePosition { FilePosition(file: file, line: line) }
+    func position(_ line: Int) -> FilePosition { FilePosition(file: file, line: line) }
 
     /// Recursively reports the message's fields that are not imported exactly.
     ///
     /// Returns comments for the output.
-    func account(_ document: YAMLDocument, _ message: String) -> [String] {
+    func reportDirectives(_ document: YAMLDocument, _ message: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
             let rule = EnvoyFieldTable.rule(for: entry.key, of: message)
-            if let remark = DirectiveRule.remark(rule, entry.key, [entry.document.text ?? ""], at: place(entry.line)) {
+            if let remark = DirectiveRule.remark(rule, entry.key, [entry.document.text ?? ""], at: position(entry.line)) {
                 return remarks.add([remark])
             }
-            guard let part = EnvoyFieldTable.part(entry.key, of: message) else { return [] }
-            return entry.document.elements.flatMap { account($0, part) }
+            guard let part = EnvoyFieldTable.nestedMessage(entry.key, of: message) else { return [] }
+            return entry.document.elements.flatMap { reportDirectives($0, part) }
         }
     }
 

@@ -13,7 +13,7 @@ struct HAProxyBind {
 
     /// The addresses of a `bind` line, or of the words after a section's name.
     static func all(_ words: [String]) -> [Self] {
-        guard let places = words.first else { return [] }
+        guard let addressList = words.first else { return [] }
         var options: [String: [String]] = [:]
         var flags: Set<String> = []
         var rest = words.dropFirst()
@@ -25,12 +25,12 @@ struct HAProxyBind {
             } else {
                 flags.insert(word)
             }
-            switch option?.rule.chosen(for: options[word]?.suffix(1).map { $0 } ?? []) {
-            case .structure, .unneeded: break
+            switch option?.rule.resolved(for: options[word]?.suffix(1).map { $0 } ?? []) {
+            case .handled, .unneeded: break
             case let rule: unknown.append((word, rule))
             }
         }
-        return places.split(separator: ",").flatMap { Self.addresses(String($0)) }.map { address, port in
+        return addressList.split(separator: ",").flatMap { Self.addresses(String($0)) }.map { address, port in
             Self(address: address, port: port, options: options, flags: flags, unknown: unknown)
         }
     }
@@ -48,14 +48,14 @@ struct HAProxyBind {
         if ports.hasSuffix("}"), let open = text.firstRange(of: "${env:") {
             // A variable such as `${env:PORT}` contains a colon, too.
             host = String(text[..<open.lowerBound].dropLast())
-            return [("\(wild(host)):\(text[open.lowerBound...].dropLast())|8080}", 8080)]
+            return [("\(normalizedHost(host)):\(text[open.lowerBound...].dropLast())|8080}", 8080)]
         }
         let numbers = ports.split(separator: "-").compactMap { Int($0) }
         guard let first = numbers.first, let last = numbers.last, first <= last, last - first < 256 else { return [] }
-        return (first...last).map { ("\(wild(host)):\($0)", $0) }
+        return (first...last).map { ("\(normalizedHost(host)):\($0)", $0) }
     }
 
-    private static func wild(_ host: String) -> String {
+    private static func normalizedHost(_ host: String) -> String {
         switch host {
         case "", "*", "0.0.0.0": "0.0.0.0"
         case "::", "[::]": "[::]"

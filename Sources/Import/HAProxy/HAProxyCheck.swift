@@ -12,7 +12,7 @@ struct HAProxyHealthCheck {
         if http == nil, section.last("option redis-check") != nil {
             (settings["send"], settings["expect"]) = ("PING\r\n", "+PONG")
         }
-        if http == nil, section.last("option tcp-check") != nil { Self.readBytes(section, &settings, remarks) }
+        if http == nil, section.last("option tcp-check") != nil { Self.readTCPCheck(section, &settings, remarks) }
         if http != nil { Self.readExpected(section, &settings, remarks) }
         let time = { (name: String) in server.options[name].flatMap { ValueConversion.milliseconds.value([$0]) } }
         settings["interval"] = time("inter")
@@ -24,11 +24,11 @@ struct HAProxyHealthCheck {
         readPort(server, &settings, remarks)
         for option in ["fastinter", "downinter"] where server.options[option] != nil {
             let text = "\(option) of server \(server.name)"
-            remarks.add(.changed, text, at: server.line.place, "unhealthy backends are checked at the normal interval")
+            remarks.add(.changed, text, at: server.line.position, "unhealthy backends are checked at the normal interval")
         }
-        for other in servers where other.isChecked && other.checks != server.checks {
+        for other in servers where other.isChecked && other.checkOptions != server.checkOptions {
             let text = "check of server \(other.name)"
-            remarks.add(.changed, text, at: other.line.place, "a pool has one health_check: that of \(server.name)")
+            remarks.add(.changed, text, at: other.line.position, "a pool has one health_check: that of \(server.name)")
         }
         self.settings = settings
     }
@@ -37,21 +37,21 @@ struct HAProxyHealthCheck {
     private func readPort(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
         if let host = server.options["addr"] {
             let advice = "health checks use the backend's address"
-            remarks.add(.changed, "addr \(host) of server \(server.name)", at: server.line.place, advice)
+            remarks.add(.changed, "addr \(host) of server \(server.name)", at: server.line.position, advice)
         }
-        let own = server.address.split(separator: ":").last.map(String.init)
-        guard let port = server.options["port"], port != own else {
+        let serverPort = server.address.split(separator: ":").last.map(String.init)
+        guard let port = server.options["port"], port != serverPort else {
             guard server.flags.contains("check-ssl"), !server.flags.contains("ssl") else { return }
-            return askForConnection(server, &settings, remarks)
+            return fallBackToTCPCheck(server, &settings, remarks)
         }
         settings["port"] = .text(port)
         // Checks on a different port do not use TLS.
-        if server.flags.contains("check-ssl") { askForConnection(server, &settings, remarks) }
+        if server.flags.contains("check-ssl") { fallBackToTCPCheck(server, &settings, remarks) }
     }
 
-    private func askForConnection(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
+    private func fallBackToTCPCheck(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
         let advice = "health checks only open a connection, because the pool does not use TLS"
-        remarks.add(.changed, "check-ssl of server \(server.name)", at: server.line.place, advice)
+        remarks.add(.changed, "check-ssl of server \(server.name)", at: server.line.position, advice)
         for key in ["method", "path", "host", "headers", "expected_statuses", "send", "expect"] { settings[key] = nil }
         settings["type"] = "tcp"
     }
@@ -61,12 +61,12 @@ struct HAProxyHealthCheck {
         var settings = Settings()
         var method = line.arguments.count > 1 ? line.arguments[0] : nil
         var path = line.arguments.count > 1 ? line.arguments[1] : line.arguments.first
-        var fields: [(String, String)] = []
+        var headers: [(String, String)] = []
         // Header fields may follow the version: HTTP/1.1\r\nHost:\ www.
         let version = line.arguments.dropFirst(2).joined(separator: " ").replacing("\\r\\n", with: "\n")
-        for field in version.split(separator: "\n").dropFirst() {
-            let parts = field.split(separator: ":", maxSplits: 1).map { String($0.drop { $0 == " " }) }
-            if parts.count == 2 { fields.append((parts[0], parts[1])) }
+        for header in version.split(separator: "\n").dropFirst() {
+            let parts = header.split(separator: ":", maxSplits: 1).map { String($0.drop { $0 == " " }) }
+            if parts.count == 2 { headers.append((parts[0], parts[1])) }
         }
         for send in section.all("http-check send") {
             var words = send.arguments[...]
@@ -75,7 +75,7 @@ struct HAProxyHealthCheck {
                 case "meth": method = words.popFirst()
                 case "uri", "uri-lf": path = words.popFirst()
                 case "hdr":
-                    if let name = words.popFirst(), let value = words.popFirst() { fields.append((name, value)) }
+                    if let name = words.popFirst(), let value = words.popFirst() { headers.append((name, value)) }
                 default: _ = words.popFirst()
                 }
             }
@@ -83,7 +83,7 @@ struct HAProxyHealthCheck {
         // HAProxy's default method is OPTIONS.
         if method != "GET" { settings["method"] = .text(method ?? "OPTIONS") }
         settings["path"] = .text(path ?? "/")
-        for (name, value) in fields where name.lowercased() != "connection" {
+        for (name, value) in headers where name.lowercased() != "connection" {
             if name.lowercased() == "host" {
                 settings["host"] = .text(value)
             } else {
@@ -100,7 +100,7 @@ struct HAProxyHealthCheck {
             let value = words.dropFirst().joined(separator: " ")
             switch words.first {
             case _ where line.arguments.contains("!"):
-                remarks.add(.missing, line.text, at: line.place, "set health_check.expect to the required content")
+                remarks.add(.missing, line.text, at: line.position, "set health_check.expect to the required content")
             case "status":
                 let statuses = value.split(separator: ",").map { Setting.text(String($0)) }
                 settings["expected_statuses"] = statuses.count == 1 ? statuses[0] : .list(statuses)
@@ -109,26 +109,26 @@ struct HAProxyHealthCheck {
             case "rstatus":
                 let digit = value.drop { !$0.isNumber }.prefix(1)
                 settings["expected_statuses"] = .text("\(digit)00-\(digit)99")
-            default: remarks.add(.missing, line.text, at: line.place, "set health_check.expect")
+            default: remarks.add(.missing, line.text, at: line.position, "set health_check.expect")
             }
         }
     }
 
     /// Imports `tcp-check send` and the last `tcp-check expect`.
-    private static func readBytes(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector) {
+    private static func readTCPCheck(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector) {
         let expected = section.all("tcp-check expect")
         guard let last = expected.last else { return }
-        guard let answer = bytes(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
-            remarks.add(.changed, last.text, at: last.place, "health checks only open a connection")
+        guard let response = bytes(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
+            remarks.add(.changed, last.text, at: last.position, "health checks only open a connection")
             return
         }
         let sent = section.lines.filter { $0.name.hasPrefix("tcp-check send") }.compactMap { line in
             bytes(line.arguments.prefix(1), as: line.name == "tcp-check send" ? "string" : "binary")
         }.flatMap { $0 }
         if !sent.isEmpty { write(sent, to: "send", &settings) }
-        write(answer, to: "expect", &settings)
+        write(response, to: "expect", &settings)
         for other in expected.dropLast() {
-            remarks.add(.changed, other.text, at: other.place, "only the last expect rule is used")
+            remarks.add(.changed, other.text, at: other.position, "only the last expect rule is used")
         }
     }
 

@@ -12,11 +12,11 @@ struct HAProxyConditions {
     /// The section's ACLs by name.
     ///
     /// Lines with the same name are ORed.
-    private var named: [String: [[String]]] = [:]
+    private var acls: [String: [[String]]] = [:]
     /// Where the section begins.
-    private let place: FilePosition
+    private let position: FilePosition
     /// Whether the section is in TCP mode.
-    private let isStream: Bool
+    private let isTCP: Bool
 
     init(
         _ section: HAProxySection,
@@ -27,11 +27,11 @@ struct HAProxyConditions {
         self.maps = maps
         self.remarks = remarks
         self.lines = lines
-        place = section.place
-        isStream = section.listenerKind == .tcp
+        position = section.position
+        isTCP = section.listenerKind == .tcp
         for line in section.lines {
             if line.name == "acl", let name = line.arguments.first {
-                named[name, default: []].append(Array(line.arguments.dropFirst()))
+                acls[name, default: []].append(Array(line.arguments.dropFirst()))
             }
         }
     }
@@ -66,10 +66,10 @@ struct HAProxyConditions {
             let part: ConditionExpression
             if word == "{" {
                 let end = words[index...].firstIndex(of: "}") ?? words.count
-                part = test(Array(words[index..<end]))
+                part = parseACL(Array(words[index..<end]))
                 index = end + 1
             } else {
-                part = named[word].map { .any($0.map(test)) } ?? standard(word)
+                part = acls[word].map { .any($0.map(parseACL)) } ?? predefinedACL(word)
             }
             alternatives[alternatives.count - 1].append(isNegated ? .not(part) : part)
         }
@@ -77,9 +77,9 @@ struct HAProxyConditions {
     }
 
     /// The ACLs that HAProxy predefines.
-    private func standard(_ name: String) -> ConditionExpression {
+    private func predefinedACL(_ name: String) -> ConditionExpression {
         switch name {
-        case "HTTP" where isStream: .not(.condition(.hello, [.anything]))
+        case "HTTP" where isTCP: .not(.condition(.clientHello, [.anything]))
         case "TRUE", "HTTP", "WAIT_END": .constant(true)
         case "FALSE": .constant(false)
         case "LOCALHOST": .condition(.client, [.exact("127.0.0.0/8")])
@@ -91,10 +91,10 @@ struct HAProxyConditions {
     }
 
     /// A single test, which consists of a sample fetch, flags and patterns.
-    private func test(_ words: [String]) -> ConditionExpression {
+    private func parseACL(_ words: [String]) -> ConditionExpression {
         guard let first = words.first else { return .unknown("") }
         if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
-            remarks.add(.missing, "$\(variable)", at: place, "a condition uses this variable: set it and import again")
+            remarks.add(.missing, "$\(variable)", at: position, "a condition uses this variable: set it and import again")
             return .unknown(words.joined(separator: " "))
         }
         var fetch = HAProxyFetch(first)
@@ -114,53 +114,53 @@ struct HAProxyConditions {
             default: values.append(word)
             }
         }
-        return fact(fetch, values) ?? condition(fetch, values, ignoresCase: ignoresCase)
-            ?? mapped(fetch, values, ignoresCase: ignoresCase) ?? .unknown(words.joined(separator: " "))
+        return specialCaseCondition(fetch, values) ?? condition(fetch, values, ignoresCase: ignoresCase)
+            ?? mapCondition(fetch, values, ignoresCase: ignoresCase) ?? .unknown(words.joined(separator: " "))
     }
 
     /// Translates the sample fetches that need special handling.
     ///
     /// Returns nil for all others.
-    private func fact(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression? {
-        let isNo = ["0", "false"].contains(values.first)
+    private func specialCaseCondition(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression? {
+        let isFalse = ["0", "false"].contains(values.first)
         switch fetch.name {
-        case "ssl_fc": return isNo ? .not(.secure) : .secure
+        case "ssl_fc": return isFalse ? .not(.secure) : .secure
         case "dst_port": return .any(values.compactMap(Int.init).map { .port($0) })
         case "req_ssl_hello_type", "req.ssl_hello_type", "req_ssl_ver", "req.ssl_ver":
-            guard isStream else { return .constant(true) }
-            let speaks = ConditionExpression.condition(.hello, [.anything])
-            return isNo ? .not(speaks) : speaks
+            guard isTCP else { return .constant(true) }
+            let speaks = ConditionExpression.condition(.clientHello, [.anything])
+            return isFalse ? .not(speaks) : speaks
         case "req.proto_http", "req_proto_http":
-            return isStream ? .not(.condition(.hello, [.anything])) : .constant(true)
+            return isTCP ? .not(.condition(.clientHello, [.anything])) : .constant(true)
         // Approximate a test for the SSH banner as "not TLS".
         case "payload",
-            "req.payload" where isStream:
+            "req.payload" where isTCP:
             let isSSH = values.allSatisfy { $0.hasPrefix("SSH-") || $0.lowercased().hasPrefix("5353482d") }
-            return isSSH && !values.isEmpty ? .not(.condition(.hello, [.anything])) : nil
-        case "req_len", "req.len": return .constant(!isNo)
-        case "always_true", "wait_end": return .constant(!isNo)
-        case "always_false": return .constant(isNo)
+            return isSSH && !values.isEmpty ? .not(.condition(.clientHello, [.anything])) : nil
+        case "req_len", "req.len": return .constant(!isFalse)
+        case "always_true", "wait_end": return .constant(!isFalse)
+        case "always_false": return .constant(isFalse)
         // Clients with an invalid certificate have already been rejected.
-        case "ssl_c_verify": return .constant(isNo)
+        case "ssl_c_verify": return .constant(isFalse)
         case "ssl_c_used", "ssl_fc_has_crt":
             let isUsed = ConditionExpression.condition(.header("x-forwarded-client-cert"), [.anything])
-            return isNo ? .not(isUsed) : isUsed
-        case "nbsrv", "srv_is_up": return live(fetch, values)
+            return isFalse ? .not(isUsed) : isUsed
+        case "nbsrv", "srv_is_up": return serverCountCondition(fetch, values)
         default: return nil
         }
     }
 
     /// Evaluates `nbsrv` or `srv_is_up`, assuming that the servers are up.
-    private func live(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression {
+    private func serverCountCondition(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression {
         let advice = "evaluated as if backends are up; for failover, add backends with backup: true"
-        remarks.add(.changed, "\(fetch.name)(\(fetch.argument)) \(values.joined(separator: " "))", at: place, advice)
+        remarks.add(.changed, "\(fetch.name)(\(fetch.argument)) \(values.joined(separator: " "))", at: position, advice)
         let wantsFew =
             ["lt", "le"].contains(values.first) || values.last == "0" && !["gt", "ge"].contains(values.first)
         return .constant(!wantsFew)
     }
 
     /// Uses a generated map to test a sample that routes cannot match directly.
-    private func mapped(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
+    private func mapCondition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
         let method = fetch.method ?? "str"
         var fetch = fetch
         fetch.converters.removeAll { ["lower", "upper"].contains($0) }
@@ -168,16 +168,16 @@ struct HAProxyConditions {
             let name = HAProxyTemplate.name(of: fetch, maps)
         else { return nil }
         if name.hasPrefix("map:"), method == "found" { return .condition(.map(String(name.dropFirst(4))), [.anything]) }
-        let key = HAProxyTemplate.withQuery.contains(fetch.name) ? "${\(name)}" + HAProxyTemplate.query(maps) : "${\(name)}"
-        let patterns = values.map { pattern($0, method, ignoresCase: false).expression }
+        let key = HAProxyTemplate.samplesWithQuery.contains(fetch.name) ? "${\(name)}" + HAProxyTemplate.query(maps) : "${\(name)}"
+        let patterns = values.map { pattern($0, method, ignoresCase: false).regex }
         let whole = method == "found" || values.isEmpty ? "." : "^(?:\(patterns.joined(separator: "|")))$"
-        let made = maps.made.name(
+        let mapName = maps.generatedMaps.name(
             of: key,
             matching: (ignoresCase ? "(?i)" : "") + whole,
             "1",
             as: "is-\(fetch.name)"
         )
-        return .condition(.map(made), [.anything])
+        return .condition(.map(mapName), [.anything])
     }
 
     private func condition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
@@ -193,9 +193,9 @@ struct HAProxyConditions {
         }
         var known = fetch.subject
         // After TLS termination, the Host header repeats the SNI name.
-        if known == .serverName, !isStream { known = .host }
+        if known == .serverName, !isTCP { known = .host }
         // For a path with its query, only a prefix match can become a path match.
-        if HAProxyTemplate.withQuery.contains(fetch.name),
+        if HAProxyTemplate.samplesWithQuery.contains(fetch.name),
             fetch.method != "beg" || values.contains(where: { $0.contains("?") })
         {
             return nil
@@ -207,15 +207,15 @@ struct HAProxyConditions {
         // A client can put any address in a header, so this is not a test of the client's IP.
         if fetch.name.hasSuffix("hdr_ip") { return nil }
         guard !values.isEmpty else { return .condition(subject, [.anything]) }
-        if subject == .client { return .condition(.client, values.map { .exact(CIDRNotation.written($0)) }) }
+        if subject == .client { return .condition(.client, values.map { .exact(CIDRNotation.normalized($0)) }) }
         let ignoresCase = ignoresCase && subject != .host && subject != .serverName && subject != .method
         var patterns = values.map { pattern($0, fetch.method ?? "str", ignoresCase: ignoresCase) }
-        if [.host, .serverName].contains(subject) { patterns = patterns.flatMap(\.plainNames) }
-        if subject == .host, HAProxyFetch.ofHosts.isDisjoint(with: fetch.converters) {
-            return .condition(.host, Pattern.ofHostField(patterns))
+        if [.host, .serverName].contains(subject) { patterns = patterns.flatMap(\.hostnamePatterns) }
+        if subject == .host, HAProxyFetch.portStrippingConverters.isDisjoint(with: fetch.converters) {
+            return .condition(.host, Pattern.forHostHeader(patterns))
         }
-        guard case .header(let name) = subject, Self.lists.contains(name) else { return .condition(subject, patterns) }
-        return .condition(subject, patterns.map(Self.element))
+        guard case .header(let name) = subject, Self.listHeaders.contains(name) else { return .condition(subject, patterns) }
+        return .condition(subject, patterns.map(Self.listElementPattern))
     }
 
     /// The pattern for a length test such as `gt 60`, or nil for other tests.
@@ -229,13 +229,13 @@ struct HAProxyConditions {
     }
 
     /// List-valued headers, which HAProxy compares element by element.
-    private static let lists: Set = [
+    private static let listHeaders: Set = [
         "connection", "upgrade", "accept", "accept-encoding", "accept-language", "cache-control", "via",
         "x-forwarded-for",
     ]
 
     /// Adapts a pattern to match any element of a comma-separated list.
-    private static func element(_ pattern: Pattern) -> Pattern {
+    private static func listElementPattern(_ pattern: Pattern) -> Pattern {
         guard [.exact, .prefix].contains(pattern.kind) else { return pattern }
         let end = pattern.kind == .exact ? "" : "[^,]*"
         let text = "(?:.*, *)?\(Pattern.escaped(pattern.text))\(end)(?: *,.*)?"
@@ -248,10 +248,10 @@ struct HAProxyConditions {
         switch method {
         case "beg": pattern = Pattern(kind: .prefix, text: value)
         case "end": pattern = Pattern(kind: .suffix, text: value)
-        case "sub": pattern = Pattern(kind: .part, text: value)
-        case "reg": pattern = Pattern(kind: .expression, text: value)
-        case "dir": pattern = Pattern(kind: .expression, text: "(^|/)\(text)(/|$)")
-        case "dom": pattern = Pattern(kind: .expression, text: "(^|[./:?])\(text)([./:?]|$)")
+        case "sub": pattern = Pattern(kind: .substring, text: value)
+        case "reg": pattern = Pattern(kind: .regexSearch, text: value)
+        case "dir": pattern = Pattern(kind: .regexSearch, text: "(^|/)\(text)(/|$)")
+        case "dom": pattern = Pattern(kind: .regexSearch, text: "(^|[./:?])\(text)([./:?]|$)")
         default: pattern = .exact(value)
         }
         pattern.ignoresCase = ignoresCase

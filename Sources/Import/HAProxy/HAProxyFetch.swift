@@ -45,17 +45,17 @@ struct HAProxyFetch {
     }
 
     /// Converters that strip the port from a host.
-    static let ofHosts: Set = ["field(1,:)", "host_only"]
+    static let portStrippingConverters: Set = ["field(1,:)", "host_only"]
 
     /// The equivalent request attribute in Apus, or nil if there is none.
     var subject: Condition.Subject? {
         let others = converters.filter { !["lower", "upper"].contains($0) }
-        guard others.isEmpty || plain == .host && others.allSatisfy(Self.ofHosts.contains) else { return nil }
-        return plain
+        guard others.isEmpty || unconvertedSubject == .host && others.allSatisfy(Self.portStrippingConverters.contains) else { return nil }
+        return unconvertedSubject
     }
 
     /// The request attribute, ignoring converters.
-    private var plain: Condition.Subject? {
+    private var unconvertedSubject: Condition.Subject? {
         let field = argument.split(separator: ",").first.map(String.init)?.lowercased() ?? ""
         switch name {
         case "hdr", "req.hdr", "req.fhdr", "fhdr", "hdr_ip", "req.hdr_ip":

@@ -4,20 +4,20 @@ import ApusConfiguration
 
 extension HAProxyImporter {
     /// The directory of Debian's stock error pages, which are equivalent to the built-in pages of Apus.
-    private static let usualPages = "/etc/haproxy/errors/"
+    private static let stockErrorPageDirectory = "/etc/haproxy/errors/"
 
     /// The error page and compression settings in a section's lines.
-    func answers(_ lines: [HAProxyLine]) -> Settings {
+    func responseSettings(_ lines: [HAProxyLine]) -> Settings {
         var settings = Settings()
         for line in lines where line.name == "errorfile" && line.arguments.count == 2 {
             let (status, path) = (line.arguments[0], line.arguments[1])
-            guard !path.hasPrefix(Self.usualPages) else {
-                remarks.add(.unneeded, line.text, at: line.place, "Apus has built-in error pages")
+            guard !path.hasPrefix(Self.stockErrorPageDirectory) else {
+                remarks.add(.unneeded, line.text, at: line.position, "Apus has built-in error pages")
                 continue
             }
             guard let code = Int(status), 400...599 ~= code, path.hasPrefix("/"), path.hasSuffix(".http") else {
                 let advice = "set error_pages to a file whose name ends in .http or .html"
-                remarks.add(.missing, line.text, at: line.place, advice)
+                remarks.add(.missing, line.text, at: line.position, advice)
                 continue
             }
             settings[["error_pages", status]] = .text(path)
@@ -35,16 +35,16 @@ extension HAProxyImporter {
     /// The response from a backend without servers: a 503, or its `errorfile`.
     ///
     /// The file may have a different status; many configurations serve static text this way.
-    func answer(without section: HAProxySection) -> ImportedRoute {
+    func noServerResponse(without section: HAProxySection) -> ImportedRoute {
         let page = section.lines.last { $0.name == "errorfile" && $0.arguments.first == "503" }
-        if let path = page?.arguments.last, let bytes = try? surroundings.bytes(of: path),
+        if let path = page?.arguments.last, let bytes = try? environment.bytes(of: path),
             let text = String(validating: bytes, as: UTF8.self)?.replacing("\r\n", with: "\n"),
             let end = text.firstRange(of: "\n\n"),
             let status = text.prefixMatch(of: #/HTTP\/\d\.\d (\d+)/#).flatMap({ Int($0.output.1) }), status != 503
         {
             var route = ImportedRoute.status(status)
-            for field in text[..<end.lowerBound].split(separator: "\n").dropFirst() {
-                let parts = field.split(separator: ":", maxSplits: 1).map { $0.trimmingPrefix(while: \.isWhitespace) }
+            for header in text[..<end.lowerBound].split(separator: "\n").dropFirst() {
+                let parts = header.split(separator: ":", maxSplits: 1).map { $0.trimmingPrefix(while: \.isWhitespace) }
                 guard parts.count == 2, !["connection", "content-length"].contains(parts[0].lowercased()) else {
                     continue
                 }
@@ -54,19 +54,19 @@ extension HAProxyImporter {
             return route
         }
         var route = ImportedRoute.status(503)
-        route.settings["error_pages"] = answers(section.own ?? [])["error_pages"]
+        route.settings["error_pages"] = responseSettings(section.ownLines ?? [])["error_pages"]
         return route
     }
 
     /// The persistence cookie of a single-server backend, if an ACL tests its value; otherwise nil.
-    func mark(of section: HAProxySection) -> String? {
+    func staticCookie(of section: HAProxySection) -> String? {
         guard let line = section.last("cookie"), line.arguments.contains("insert"), let name = line.arguments.first,
             cookieConditions.contains("(\(name))") || cookieConditions.contains("\(name)=")
         else { return nil }
         let servers = section.all("server").map { HAProxyServer($0, common: section.all("default-server")) }
         guard servers.count == 1, let value = servers[0].options["cookie"] else {
             let advice = "the cookie contains no server name, so ACLs on it never match: set sticky.app_cookie"
-            remarks.add(.changed, line.text, at: line.place, advice)
+            remarks.add(.changed, line.text, at: line.position, advice)
             return nil
         }
         return "\(name)=\(value); path=/"

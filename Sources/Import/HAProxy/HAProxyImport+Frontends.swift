@@ -8,16 +8,16 @@ extension HAProxyImporter {
         var binds = section.all("bind").flatMap { HAProxyBind.all($0.arguments) }
         // Old files have the address after the section's name.
         if binds.isEmpty { binds = HAProxyBind.all(Array(section.arguments.dropFirst().filter { $0.contains(":") })) }
-        let comments = account(section)
-        let leads = ["use_backend", "default_backend", "server", "server-template"].contains { section.last($0) != nil }
-        if !leads,
+        let comments = reportDirectives(section)
+        let hasBackend = ["use_backend", "default_backend", "server", "server-template"].contains { section.last($0) != nil }
+        if !hasBackend,
             let stats = section.lines.first(where: {
                 $0.name.hasPrefix("stats ") || $0.name == "http-request use-service"
             })
         {
             let advice = "no listener is created; use apus top, apus pools or the admin API"
             site.comments.append(
-                remarks.add(.missing, "\(section.kind) \(section.name): \(stats.text)", at: stats.place, advice)
+                remarks.add(.missing, "\(section.kind) \(section.name): \(stats.text)", at: stats.position, advice)
             )
             site.hasListeners = true
             return
@@ -27,13 +27,13 @@ extension HAProxyImporter {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
                 isQUIC ? ValueConversion.http3Advice : "Apus listens on addresses with a port, and on Unix sockets"
-            remarks.add(isQUIC ? .changed : .missing, line.text, at: line.place, advice)
+            remarks.add(isQUIC ? .changed : .missing, line.text, at: line.position, advice)
         }
         let kind = section.listenerKind
         let steps = steps(of: section)
         for (index, bind) in binds.enumerated() {
             let port = bind.port.map { "\($0)" } ?? "unix"
-            let name = NameSanitizer.free(
+            let name = NameSanitizer.unique(
                 index == 0 ? section.name : "\(section.name)-\(port)",
                 taken: site.listeners.map(\.name)
             )
@@ -46,20 +46,20 @@ extension HAProxyImporter {
             if kind == .http, !bind.isSecure, ["0.0.0.0:80", "[::]:80"].contains(bind.address) {
                 listener.settings["socket"] = "http"
             }
-            listener.takesIPv4 = !bind.flags.contains("v6only")
+            listener.acceptsIPv4 = !bind.flags.contains("v6only")
             readSettings(of: &listener, section, bind)
-            let facts = ConditionExpression.ListenerInfo(isSecure: bind.isSecure, port: bind.port)
-            listener.routes = RouteAssembler(facts: facts, kind: kind, remarks: remarks).routes(of: steps)
-            if kind == .tcp { listener.takeLimits(of: steps) }
-            listener.nameOwnPort(bind.port)
-            for (option, rule) in bind.unknown { tell(option, rule, section, &listener) }
+            let info = ConditionExpression.ListenerInfo(isSecure: bind.isSecure, port: bind.port)
+            listener.routes = RouteAssembler(listenerInfo: info, kind: kind, remarks: remarks).routes(of: steps)
+            if kind == .tcp { listener.hoistLimits(of: steps) }
+            listener.substituteListenPort(bind.port)
+            for (option, rule) in bind.unknown { reportBindOption(option, rule, section, &listener) }
             site.listeners.append(listener)
         }
         if binds.isEmpty {
             remarks.add(
                 .missing,
                 "\(section.kind) \(section.name)",
-                at: section.place,
+                at: section.position,
                 "no supported listen address"
             )
         }
@@ -68,9 +68,9 @@ extension HAProxyImporter {
     /// Reports an unsupported `bind` option.
     ///
     /// If ignoring it would admit more clients, the listener denies all.
-    private func tell(_ option: String, _ rule: DirectiveRule?, _ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
+    private func reportBindOption(_ option: String, _ rule: DirectiveRule?, _ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
         let text = "\(option) of bind \(listener.address)"
-        guard let remark = DirectiveRule.remark(rule, text, [], at: section.all("bind").first?.place ?? section.place) else {
+        guard let remark = DirectiveRule.remark(rule, text, [], at: section.all("bind").first?.position ?? section.position) else {
             return
         }
         listener.comments += remarks.add([remark])
@@ -92,7 +92,7 @@ extension HAProxyImporter {
     }
 
     /// The steps for requests that match no `use_backend`.
-    private func others(_ section: HAProxySection) -> [RoutingStep] {
+    private func defaultBackendSteps(_ section: HAProxySection) -> [RoutingStep] {
         if let line = section.last("default_backend"), let name = line.arguments.first {
             return steps(toBackend: name, line)
         }
@@ -101,28 +101,28 @@ extension HAProxyImporter {
             return section.listenerKind == .http ? [.route(.constant(true), .status(503))] : []
         }
         var route = ImportedRoute.pool(Self.pool(section.name))
-        route.origin = ImportedRoute.Origin(directive: "listen \(section.name)", place: section.place)
+        route.origin = ImportedRoute.Origin(directive: "listen \(section.name)", position: section.position)
         return [.route(.constant(true), route)]
     }
 
     private func steps(of section: HAProxySection) -> [RoutingStep] {
         let rules = rules(section)
-        let others = others(section)
+        let others = defaultBackendSteps(section)
         var routing: [RoutingStep] = []
         for line in section.all("use_backend") {
             let when = rules.conditions.condition(of: line)
             guard !when.hasUnknown else {
                 // The matching requests are unknown, so they must not fall through to another backend.
                 let advice = "its condition has no equivalent: add a match"
-                routing.append(.route(when, .unserved(remarks.add(.unserved, line.text, at: line.place, advice))))
+                routing.append(.route(when, .unserved(remarks.add(.unserved, line.text, at: line.position, advice))))
                 continue
             }
-            routing += backends(line, others: others).map { .group(.all([when, $0]), $1) }
+            routing += backends(line, fallback: others).map { .group(.all([when, $0]), $1) }
         }
         routing += others
-        var steps = rules.steps(before: statistics(of: section) + routing)
+        var steps = rules.steps(before: statsPageSteps(of: section) + routing)
         if let monitor = section.last("monitor-net"), let network = monitor.arguments.first {
-            let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.written(network))])
+            let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.normalized(network))])
             steps.insert(.route(client, .status(200)), at: 0)
         }
         if let monitor = section.last("monitor-uri"), let path = monitor.arguments.first {
@@ -134,11 +134,11 @@ extension HAProxyImporter {
     /// The step that replaces the stats page.
     ///
     /// It matches by prefix, so that these requests reach no server.
-    private func statistics(of section: HAProxySection) -> [RoutingStep] {
-        guard section.listenerKind == .http, let path = section.statistics,
+    private func statsPageSteps(of section: HAProxySection) -> [RoutingStep] {
+        guard section.listenerKind == .http, let path = section.statsPath,
             let line = section.last("stats uri") ?? section.statisticsLine
         else { return [] }
-        remarks.add(.unserved, line.text, at: line.place, "use apus top, apus pools or the admin API")
+        remarks.add(.unserved, line.text, at: line.position, "use apus top, apus pools or the admin API")
         var when = ConditionExpression.condition(.path, [Pattern(kind: .prefix, text: path)])
         // Without the parameter, `/?stats` would take every request.
         if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
@@ -154,17 +154,17 @@ extension HAProxyImporter {
         let rules = rules(backend)
         guard backend.hasServers else {
             // Respond as HAProxy does for a backend without servers.
-            return rules.steps(before: statistics(of: backend) + [.route(.constant(true), answer(without: backend))])
+            return rules.steps(before: statsPageSteps(of: backend) + [.route(.constant(true), noServerResponse(without: backend))])
         }
-        route.settings = answers(backend.own ?? [])
-        route.settings[["response_headers", "add", "Set-Cookie"]] = mark(of: backend).map { .text($0) }
+        route.settings = responseSettings(backend.ownLines ?? [])
+        route.settings[["response_headers", "add", "Set-Cookie"]] = staticCookie(of: backend).map { .text($0) }
         let chosen = backend.all("use-server").compactMap { line -> RoutingStep? in
             guard let pool = pool(ofServer: line, in: backend) else { return nil }
             var one = route
             (one.target, one.origin) = (ImportedRoute.pool(pool).target, line.origin)
             return .route(rules.conditions.condition(of: line), one)
         }
-        return rules.steps(before: statistics(of: backend) + chosen + [.route(.constant(true), route)])
+        return rules.steps(before: statsPageSteps(of: backend) + chosen + [.route(.constant(true), route)])
     }
 
     /// Creates a single-server pool for `use-server` and returns its name, or nil if the server is unknown.
@@ -184,9 +184,9 @@ extension HAProxyImporter {
     // MARK: Clients
 
     /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
-    private func readFronts(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {
+    private func readTrustedProxies(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {
         for line in section.all("option forwardfor") where line.arguments.contains("if-none") {
-            site.listensToFronts = true
+            site.passesForwardedHeaders = true
         }
         guard let line = section.last("http-request set-src") else { return }
         let field = HAProxyFetch(line.arguments.first ?? "").subject
@@ -194,13 +194,13 @@ extension HAProxyImporter {
             remarks.add(
                 .missing,
                 line.text,
-                at: line.place,
+                at: line.position,
                 "the client IP is taken from X-Forwarded-For: set trusted_proxies"
             )
             return
         }
-        listener.settings["trusted_proxies"] = ImportedConfig.usualFronts
-        if case .condition(let front) = rules(section).conditions.condition(of: line).resolvedAlone,
+        listener.settings["trusted_proxies"] = ImportedConfig.privateNetworks
+        if case .condition(let front) = rules(section).conditions.condition(of: line).simplified,
             front.subject == .client,
             !front.isNegated
         {
@@ -211,21 +211,21 @@ extension HAProxyImporter {
 
     private func readSettings(of listener: inout ImportedConfig.Listener, _ section: HAProxySection, _ bind: HAProxyBind) {
         listener.settings.fill(from: keys(of: .listener, in: section))
-        readClientTimes(section, &listener)
+        readClientTimeouts(section, &listener)
         if listener.kind == .http {
-            readFronts(of: &listener, section)
-            listener.settings.fill(from: answers(section.lines))
+            readTrustedProxies(of: &listener, section)
+            listener.settings.fill(from: responseSettings(section.lines))
         }
         if let limit = bind.options["maxconn"]?.first, Int(limit) ?? 0 > 0 {
             listener.settings["max_connections"] = .text(limit)
         }
         let header = section.all("tcp-request connection").first { $0.arguments.first == "expect-proxy" }
-        if let header, case .condition(let front) = rules(section).conditions.condition(of: header).resolvedAlone,
+        if let header, case .condition(let front) = rules(section).conditions.condition(of: header).simplified,
             front.subject == .client, !front.isNegated
         {
             listener.settings["accept_proxy"] = .list(front.patterns.map { .text($0.text) })
         } else if bind.flags.contains("accept-proxy") || header != nil {
-            listener.settings["accept_proxy"] = ImportedConfig.usualFronts
+            listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
             listener.comments.append("accept_proxy: list your downstream proxies here; HAProxy needed no such list.")
         }
         guard bind.isSecure else { return }
@@ -233,8 +233,8 @@ extension HAProxyImporter {
         for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
             let file = path(certificate, "crt-base")
             // A directory means all the certificates in it.
-            let inFolder = surroundings.paths(matching: file + "/*.pem")
-            certificates += (inFolder.isEmpty ? [file] : inFolder).map { .text($0) }
+            let inDirectory = environment.paths(matching: file + "/*.pem")
+            certificates += (inDirectory.isEmpty ? [file] : inDirectory).map { .text($0) }
         }
         for list in bind.options["crt-list"] ?? [] {
             for line in lines(of: list) ?? [] {
@@ -246,10 +246,10 @@ extension HAProxyImporter {
         listener.settings["tls.certificates"] = .list(certificates)
         if bind.flags.contains("strict-sni") { listener.settings["tls.strict_sni"] = "true" }
         let words = (global.last("ssl-default-bind-options")?.arguments ?? []) + bind.flags
-        let isNewest =
+        let requiresTLS13 =
             (bind.options["ssl-min-ver"]?.last ?? words.drop { $0 != "ssl-min-ver" }.dropFirst().first) == "TLSv1.3"
             || !Set(words).isDisjoint(with: ["force-tlsv13", "no-tlsv12"])
-        if isNewest { listener.settings["tls.minimum_version"] = "1.3" }
+        if requiresTLS13 { listener.settings["tls.minimum_version"] = "1.3" }
         if listener.kind == .tcp, let names = bind.options["alpn"]?.last {
             listener.settings["tls.alpn"] = .list(names.split(separator: ",").map { .text(String($0)) })
         }

@@ -11,14 +11,14 @@ extension HAProxyImporter {
         let index = site.pool(named: Self.pool(section.name))
         var pool = site.pools[index]
         // The lines of a `listen` section are reported with the listeners that it becomes.
-        if section.kind != "listen" { pool.comments = account(section) }
+        if section.kind != "listen" { pool.comments = reportDirectives(section) }
         readBalance(section, &pool)
         pool.settings.fill(from: keys(of: .pool, in: section))
-        if let line = section.last("retries"), line.arguments.first.flatMap(Int.init) ?? 0 >= ValueConversion.attemptMax {
-            remarks.add(.changed, line.text, at: line.place, ValueConversion.attemptAdvice)
+        if let line = section.last("retries"), line.arguments.first.flatMap(Int.init) ?? 0 >= ValueConversion.maxAttempts {
+            remarks.add(.changed, line.text, at: line.position, ValueConversion.attemptAdvice)
         }
         if let retry = section.last("retry-on") {
-            pool.settings["retries.on"] = Self.reasons(retry)
+            pool.settings["retries.on"] = Self.retryConditions(retry)
         } else if pool.settings["retries"]?.text == nil {
             site.addDefaults(["retries.on": "connect_failure"], to: &pool.settings)
         }
@@ -36,7 +36,7 @@ extension HAProxyImporter {
             backends.append(server.setting(isNamed: isNamed))
             pool.comments += remarks.add(
                 server.unknown.compactMap {
-                    DirectiveRule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.place)
+                    DirectiveRule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.position)
                 }
             )
         }
@@ -49,19 +49,19 @@ extension HAProxyImporter {
             )
             servers.append(
                 HAProxyServer(
-                    HAProxyLine(words: ["server"] + template.arguments.dropFirst(), place: template.place),
+                    HAProxyLine(words: ["server"] + template.arguments.dropFirst(), position: template.position),
                     common: section.all("default-server")
                 )
             )
         }
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
-        addServerTimes(section, servers, to: &pool.settings)
+        addDefaultServerTimeouts(section, servers, to: &pool.settings)
         for server in servers { readConnections(server, &pool) }
         if let other = servers.first(where: { $0.flags.contains("ssl") != servers[0].flags.contains("ssl") }) {
             let advice = "a pool cannot mix TLS and plaintext backends: move this one to a separate pool"
-            pool.comments.append(remarks.add(.changed, other.line.text, at: other.line.place, advice))
+            pool.comments.append(remarks.add(.changed, other.line.text, at: other.line.position, advice))
         }
-        readEjection(servers, &pool)
+        readPassiveHealth(servers, &pool)
         if let check = HAProxyHealthCheck(section, servers: servers, remarks: remarks).settings {
             pool.settings["health_check"] = .mapping(check)
             let times: KeyValuePairs<String, Setting> = [
@@ -76,7 +76,7 @@ extension HAProxyImporter {
     }
 
     /// Imports passive health checks, which HAProxy runs only with `observe`.
-    private func readEjection(_ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
+    private func readPassiveHealth(_ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
         if servers.contains(where: { $0.options["on-marked-down"] == "shutdown-sessions" }) {
             pool.settings["on_down"] = "close"
         }
@@ -87,7 +87,7 @@ extension HAProxyImporter {
         if observing.options["observe"] == "layer7" { pool.settings["passive_health.statuses"] = "500-599" }
     }
 
-    private static func reasons(_ retry: HAProxyLine) -> Setting {
+    private static func retryConditions(_ retry: HAProxyLine) -> Setting {
         var reasons: [Setting] = []
         for word in retry.arguments {
             switch word {
@@ -119,7 +119,7 @@ extension HAProxyImporter {
                 if tls["server_name"] == nil {
                     let advice =
                         "the certificate must match the host in the address; set tls.server_name to override"
-                    remarks.add(.changed, "ssl of server \(server.name)", at: server.line.place, advice)
+                    remarks.add(.changed, "ssl of server \(server.name)", at: server.line.position, advice)
                 }
             }
             tls["certificate"] = server.options["crt"].map { .text(path($0, "crt-base")) }
@@ -153,24 +153,24 @@ extension HAProxyImporter {
             case ("leastconn", _): pool.settings["algorithm"] = "least_connections"
             case ("random", _): pool.settings["algorithm"] = "random"
             case ("source", _), (_, .client): pool.settings["algorithm"] = isConsistent ? "consistent_hash" : "ip_hash"
-            case ("uri", _) where words.contains("whole"): Self.hash("text", "${path}?${query}", &pool)
-            case ("uri", _), (_, .path): Self.hash("path", "path", &pool)
-            case (_, .header(let name)): Self.hash("header", name, &pool)
-            case (_, .host): Self.hash("header", "host", &pool)
-            case (_, .cookie(let name)): Self.hash("cookie", name, &pool)
-            case (_, .query(let name)) where !name.isEmpty: Self.hash("text", "${query:\(name)}", &pool)
+            case ("uri", _) where words.contains("whole"): Self.setHashKey("text", "${path}?${query}", &pool)
+            case ("uri", _), (_, .path): Self.setHashKey("path", "path", &pool)
+            case (_, .header(let name)): Self.setHashKey("header", name, &pool)
+            case (_, .host): Self.setHashKey("header", "host", &pool)
+            case (_, .cookie(let name)): Self.setHashKey("cookie", name, &pool)
+            case (_, .query(let name)) where !name.isEmpty: Self.setHashKey("text", "${query:\(name)}", &pool)
             default:
                 if let name = HAProxyTemplate.name(of: fetch, maps) {
-                    Self.hash("text", "${\(name)}", &pool)
+                    Self.setHashKey("text", "${\(name)}", &pool)
                     break
                 }
                 pool.comments.append(
-                    remarks.add(.changed, balance.text, at: balance.place, "round robin is used instead")
+                    remarks.add(.changed, balance.text, at: balance.position, "round robin is used instead")
                 )
             }
         }
         readBalanceOptions(section, &pool)
-        if let cookie = section.last("cookie"), let name = cookie.arguments.first, mark(of: section) == nil {
+        if let cookie = section.last("cookie"), let name = cookie.arguments.first, staticCookie(of: section) == nil {
             readCookie(cookie, name, &pool)
         }
         if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.name) }),
@@ -180,9 +180,9 @@ extension HAProxyImporter {
             switch fetch.subject {
             case .client: pool.settings["algorithm"] = "ip_hash"
             case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
-            case .header(let name): Self.hash("header", name, &pool)
+            case .header(let name): Self.setHashKey("header", name, &pool)
             default:
-                pool.comments.append(remarks.add(.missing, stick.text, at: stick.place, "set sticky, or hash_key"))
+                pool.comments.append(remarks.add(.missing, stick.text, at: stick.position, "set sticky, or hash_key"))
             }
         }
     }
@@ -196,11 +196,11 @@ extension HAProxyImporter {
             }
         for word in balance.arguments.dropFirst() {
             guard let advice = parts[word] else { continue }
-            pool.comments.append(remarks.add(.changed, balance.text, at: balance.place, advice))
+            pool.comments.append(remarks.add(.changed, balance.text, at: balance.position, advice))
         }
     }
 
-    private static func hash(_ kind: String, _ name: String, _ pool: inout ImportedConfig.Pool) {
+    private static func setHashKey(_ kind: String, _ name: String, _ pool: inout ImportedConfig.Pool) {
         pool.settings["algorithm"] = "consistent_hash"
         pool.settings[["path", "text"].contains(kind) ? "hash_key" : "hash_key.\(kind)"] = .text(name)
     }

@@ -5,23 +5,23 @@ import ApusConfiguration
 extension HAProxyImporter {
     private static let forever: Setting = "24h"
 
-    func readClientTimes(_ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
-        let client = section.time("timeout client", "clitimeout")
+    func readClientTimeouts(_ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
+        let client = section.duration("timeout client", "clitimeout")
         guard listener.kind == .http else {
-            listener.settings["timeouts.head"] = section.time("tcp-request inspect-delay")
-            let idle = silence(section, section.milliseconds("timeout client", "clitimeout"))
-            listener.settings["timeouts.idle"] = idle.flatMap(UnitConverter.written)
+            listener.settings["timeouts.head"] = section.duration("tcp-request inspect-delay")
+            let idle = tcpIdleTimeout(section, section.milliseconds("timeout client", "clitimeout"))
+            listener.settings["timeouts.idle"] = idle.flatMap(UnitConverter.formatted)
             return site.addDefaults(["timeouts.idle": Self.forever], to: &listener.settings)
         }
-        let head = section.time("timeout http-request")
+        let head = section.duration("timeout http-request")
         listener.settings["timeouts.head"] = head
         listener.settings["timeouts.body"] = client
-        listener.settings["timeouts.idle"] = section.time("timeout http-keep-alive") ?? head ?? client
+        listener.settings["timeouts.idle"] = section.duration("timeout http-keep-alive") ?? head ?? client
         site.addDefaults(["timeouts.body": Self.forever, "timeouts.idle": Self.forever], to: &listener.settings)
     }
 
     /// The idle timeout of a TCP section, derived from its client, server and tunnel timeouts.
-    private func silence(_ section: HAProxySection, _ client: Int?) -> Int? {
+    private func tcpIdleTimeout(_ section: HAProxySection, _ client: Int?) -> Int? {
         let names = (section.all("use_backend") + section.all("default_backend")).compactMap(\.arguments.first)
         let sections = section.hasServers ? [section] : names.compactMap { backends[$0] }
         let times = sections.map { backend in
@@ -32,7 +32,7 @@ extension HAProxyImporter {
     }
 
     /// Adds defaults for the server timeouts that the section does not set.
-    func addServerTimes(_ section: HAProxySection, _ servers: [HAProxyServer], to settings: inout Settings) {
+    func addDefaultServerTimeouts(_ section: HAProxySection, _ servers: [HAProxyServer], to settings: inout Settings) {
         site.addDefaults(["timeouts.response": Self.forever, "timeouts.idle": Self.forever], to: &settings)
         // Matches the connect timeout of Linux.
         site.addDefaults(["timeouts.connect": "2m"], to: &settings)
@@ -44,7 +44,7 @@ extension HAProxyImporter {
 
 extension HAProxySection {
     /// The duration on the last line with one of these keywords.
-    fileprivate func time(_ names: String...) -> Setting? {
+    fileprivate func duration(_ names: String...) -> Setting? {
         lines.last { names.contains($0.name) }.flatMap { ValueConversion.milliseconds.value($0.arguments) }
     }
 

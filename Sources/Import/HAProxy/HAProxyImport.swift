@@ -2,13 +2,13 @@ import ApusConfiguration
 
 /// Imports HAProxy configuration files.
 final class HAProxyImporter {
-    let surroundings: any ConfigurationEnvironment
+    let environment: any ConfigurationEnvironment
     let remarks: RemarkCollector
     /// The configuration imported so far.
     var site = ImportedConfig()
     /// The `backend` sections, and `listen` sections with servers, by name.
     var backends: [String: HAProxySection] = [:]
-    var global = HAProxySection(kind: "global", name: "", arguments: [], place: FilePosition(file: "", line: 1))
+    var global = HAProxySection(kind: "global", name: "", arguments: [], position: FilePosition(file: "", line: 1))
     /// The period for which each stick table measures rates, by the name of its section.
     var periods: [String: String] = [:]
     /// The users of each `userlist`, by its name.
@@ -18,11 +18,11 @@ final class HAProxyImporter {
     /// Maps generated for templates and conditions.
     private(set) lazy var maps = HAProxyMaps(
         lines: { [unowned self] in lines(of: $0) },
-        isThere: { [unowned self] in (try? surroundings.bytes(of: $0)) != nil }
+        fileExists: { [unowned self] in (try? environment.bytes(of: $0)) != nil }
     )
 
-    init(surroundings: any ConfigurationEnvironment, remarks: RemarkCollector) {
-        self.surroundings = surroundings
+    init(environment: any ConfigurationEnvironment, remarks: RemarkCollector) {
+        self.environment = environment
         self.remarks = remarks
     }
 
@@ -30,8 +30,8 @@ final class HAProxyImporter {
         var sections = files.flatMap { HAProxySection.sections(of: $0.text, file: $0.name) }
         for section in sections where section.kind == "userlist" { users[section.name] = HAProxyUsers(section) }
         for section in sections where section.kind == "global" { global.lines += section.lines }
-        if let first = files.first { global.place.file = first.name }
-        site.comments += account(global)
+        if let first = files.first { global.position.file = first.name }
+        site.comments += reportDirectives(global)
         sections = withDefaults(sections)
         for section in sections {
             for table in section.all("stick-table") {
@@ -39,35 +39,35 @@ final class HAProxyImporter {
                 periods[section.name] = rate.map { String($0.output.1) }
             }
         }
-        sections = sections.map { withEnvironment($0.withoutTakenBack.withoutVariables) }
-        sections = sections.map { $0.withMode(among: sections) }
+        sections = sections.map { withEnvironment($0.withoutNegatedOptions.withVariablesInlined) }
+        sections = sections.map { $0.withInferredMode(among: sections) }
         cookieConditions = sections.flatMap(\.lines).filter { $0.text.contains("cook") && $0.name != "cookie" }
             .map(\.text).joined(separator: "\n")
         let hasFrontends = sections.contains { $0.kind == "frontend" || $0.kind == "listen" }
         for section in sections where ["backend", "listen", ""].contains(section.kind) {
             guard section.kind == "backend" || section.hasServers else {
-                if section.kind.isEmpty { site.comments += account(section) }
+                if section.kind.isEmpty { site.comments += reportDirectives(section) }
                 continue
             }
             backends[section.name] = section
             // Requests to a backend without servers get a 503.
-            if section.hasServers || !hasFrontends { readPool(section) } else { site.comments += account(section) }
+            if section.hasServers || !hasFrontends { readPool(section) } else { site.comments += reportDirectives(section) }
         }
         for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
         for section in sections
         where !["frontend", "listen", "backend", "defaults", "global", "userlist", ""].contains(section.kind) {
             if section.kind == "resolvers" {
-                readServers(section)
+                readResolvers(section)
                 continue
             }
             let text = "\(section.kind) \(section.name)"
             let advice =
                 section.kind == "peers"
                 ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
-            site.comments.append(remarks.add(.missing, text, at: section.place, advice))
+            site.comments.append(remarks.add(.missing, text, at: section.position, advice))
         }
-        readSite(sections)
-        site.tellDifferences(of: "HAProxy")
+        readGlobalSettings(sections)
+        site.noteMatchDifferences(of: "HAProxy")
         site.add(maps: maps.all)
         return site
     }
@@ -82,13 +82,13 @@ final class HAProxyImporter {
                 section.arguments.indices.contains(index + 1) ? named[section.arguments[index + 1]] : nil
             }
             if section.kind == "defaults" {
-                site.comments += account(section)
+                site.comments += reportDirectives(section)
                 defaults = (from ?? []) + section.lines
                 named[section.name] = defaults
                 return nil
             }
             guard ["frontend", "listen", "backend"].contains(section.kind) else { return section }
-            section.own = section.lines
+            section.ownLines = section.lines
             section.lines = (from ?? defaults) + section.lines
             return section
         }
@@ -103,7 +103,7 @@ final class HAProxyImporter {
             section.lines[index].words[start...] = ArraySlice(
                 line.words[start...].map { word in
                     word.replacing(#/\$\{env:(\w+)\}/#) {
-                        surroundings.variable(String($0.output.1)) ?? String($0.output.0)
+                        environment.variable(String($0.output.1)) ?? String($0.output.0)
                     }
                 }
             )
@@ -116,10 +116,10 @@ final class HAProxyImporter {
     /// Reports the section's lines that are not imported exactly, except inherited ones.
     ///
     /// Returns comments for the output.
-    func account(_ section: HAProxySection) -> [String] {
-        let lines = section.own ?? section.lines
+    func reportDirectives(_ section: HAProxySection) -> [String] {
+        let lines = section.ownLines ?? section.lines
         return remarks.add(
-            lines.compactMap { DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.place) }
+            lines.compactMap { DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.position) }
         )
     }
 
@@ -138,15 +138,15 @@ final class HAProxyImporter {
 
     /// The lines of a file of patterns or of a map, without comments; nil where it cannot be read.
     func lines(of path: String) -> [String]? {
-        let places = [
-            path, NginxImporter.folder(of: global.place.file) + (path.split(separator: "/").last.map(String.init) ?? ""),
+        let candidates = [
+            path, NginxImporter.directory(of: global.position.file) + (path.split(separator: "/").last.map(String.init) ?? ""),
         ]
-        guard let bytes = places.lazy.compactMap({ try? self.surroundings.bytes(of: $0) }).first else {
-            let place = FilePosition(file: global.place.file, line: 1)
+        guard let bytes = candidates.lazy.compactMap({ try? self.environment.bytes(of: $0) }).first else {
+            let position = FilePosition(file: global.position.file, line: 1)
             remarks.add(
                 .absent,
                 path,
-                at: place,
+                at: position,
                 "conditions and maps need this file: copy it to this host and import again"
             )
             return nil
@@ -156,7 +156,7 @@ final class HAProxyImporter {
     }
 
     /// Reads the name servers of a `resolvers` section.
-    private func readServers(_ section: HAProxySection) {
+    private func readResolvers(_ section: HAProxySection) {
         let servers = section.lines.filter { $0.words[0] == "nameserver" }.compactMap { $0.words.last }.map { address in
             ["udp@", "tcp@", "udp4@", "tcp4@"].reduce(address) {
                 $0.hasPrefix($1) ? String($0.dropFirst($1.count)) : $0
@@ -169,7 +169,7 @@ final class HAProxyImporter {
     }
 
     /// Reads logs and other settings for the whole node.
-    private func readSite(_ sections: [HAProxySection]) {
+    private func readGlobalSettings(_ sections: [HAProxySection]) {
         if let limit = global.last("maxconn"), let count = limit.arguments.first.flatMap(Int.init) {
             site.settings["node.max_connections"] = .text("\(count)")
         }
@@ -180,7 +180,7 @@ final class HAProxyImporter {
         let targets = global.all("log")
         if let target = targets.first, let address = target.arguments.first {
             for other in targets.dropFirst() where other.arguments.first != address {
-                remarks.add(.missing, other.text, at: other.place, "logs go to one syslog server")
+                remarks.add(.missing, other.text, at: other.position, "logs go to one syslog server")
             }
             let isStandard = ["stdout", "stderr"].contains(address)
             if logs { site.settings["log.access"] = isStandard ? "stdout" : "syslog" }

@@ -4,11 +4,11 @@ import ApusConfiguration
 struct HAProxyLine: Hashable {
     /// The line's words, unquoted.
     var words: [String]
-    var place: FilePosition
+    var position: FilePosition
 
     /// The keyword, with the next word where the two belong together.
     var name: String {
-        let count = HAProxyKeywordTable.pairs.contains(words[0]) && words.count > 1 ? 2 : 1
+        let count = HAProxyKeywordTable.compoundKeywords.contains(words[0]) && words.count > 1 ? 2 : 1
         // Keywords such as set-var(txn.x) have an argument in parentheses.
         return words.prefix(count).joined(separator: " ").prefix { $0 != "(" }.description
     }
@@ -17,7 +17,7 @@ struct HAProxyLine: Hashable {
     /// The line as remarks show it.
     var text: String { words.joined(separator: " ") }
     /// The line as the origin of a route.
-    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, place: place) }
+    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, position: position) }
 }
 
 /// A section of HAProxy's configuration.
@@ -31,14 +31,14 @@ struct HAProxySection {
     /// The lines inherited from `defaults`, followed by the section's own lines.
     var lines: [HAProxyLine] = []
     /// The section's own lines, if ``lines`` includes inherited ones.
-    var own: [HAProxyLine]?
-    var place: FilePosition
+    var ownLines: [HAProxyLine]?
+    var position: FilePosition
 
     /// A line that enables the stats page, as any `stats` setting does.
     var statisticsLine: HAProxyLine? { last("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
 
     /// The path of the stats page, or nil if it is disabled.
-    var statistics: String? {
+    var statsPath: String? {
         guard let uri = last("stats uri")?.arguments.first ?? (statisticsLine == nil ? nil : "/haproxy") else {
             return nil
         }
@@ -46,20 +46,20 @@ struct HAProxySection {
     }
 
     /// The section without the lines that a later `no` cancels.
-    var withoutTakenBack: Self {
+    var withoutNegatedOptions: Self {
         var section = self
         section.lines = []
         for line in lines {
             section.lines.append(line)
             guard line.words[0] == "no", line.words.count > 1 else { continue }
-            let name = HAProxyLine(words: Array(line.words.dropFirst()), place: line.place).name
+            let name = HAProxyLine(words: Array(line.words.dropFirst()), position: line.position).name
             section.lines.removeAll { $0.name == name }
         }
         return section
     }
 
     /// The section with variables replaced by their values, except those that are set conditionally.
-    var withoutVariables: Self {
+    var withVariablesInlined: Self {
         var values: [String: String?] = [:]
         let changes = [
             "http-request set-var", "tcp-request set-var", "http-request set-var-fmt", "http-request unset-var",
@@ -88,10 +88,10 @@ struct HAProxySection {
 
     /// The sections of a file; lines before the first one are a section without kind.
     static func sections(of text: String, file: String) -> [Self] {
-        var sections = [Self(kind: "", name: "", arguments: [], place: FilePosition(file: file, line: 1))]
+        var sections = [Self(kind: "", name: "", arguments: [], position: FilePosition(file: file, line: 1))]
         var rest = ""
         var begin = 1
-        var isLeftOut = false
+        var isSkipped = false
         for (index, row) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             if rest.isEmpty { begin = index + 1 }
             // A trailing backslash continues the line.
@@ -103,21 +103,21 @@ struct HAProxySection {
             rest = ""
             guard let first = words.first else { continue }
             if first.hasPrefix(".") {
-                isLeftOut = [".else", ".elif"].contains(first) || first == ".if" && words.joined().contains("QUIC")
+                isSkipped = [".else", ".elif"].contains(first) || first == ".if" && words.joined().contains("QUIC")
                 continue
             }
-            if isLeftOut { continue }
-            let place = FilePosition(file: file, line: begin)
-            if SourceProduct.sections.contains(first) {
+            if isSkipped { continue }
+            let position = FilePosition(file: file, line: begin)
+            if SourceProduct.haproxySections.contains(first) {
                 let section = Self(
                     kind: first,
                     name: words.dropFirst().first ?? "",
                     arguments: Array(words.dropFirst()),
-                    place: place
+                    position: position
                 )
                 sections.append(section)
             } else {
-                sections[sections.count - 1].lines.append(HAProxyLine(words: words, place: place))
+                sections[sections.count - 1].lines.append(HAProxyLine(words: words, position: position))
             }
         }
         return sections.filter { !$0.kind.isEmpty || !$0.lines.isEmpty }
@@ -161,7 +161,7 @@ struct HAProxySection {
 
 extension [HAProxyLine] {
     /// The lines in the order in which HAProxy evaluates rules, regardless of file order.
-    var inOrderOfRules: Self {
+    var inEvaluationOrder: Self {
         func rank(_ line: HAProxyLine) -> Int {
             switch line.name {
             case "tcp-request connection": 0

@@ -2,16 +2,16 @@ import ApusConfiguration
 
 /// Translates converters such as `map_beg(/etc/haproxy/paths.map)` into Apus maps.
 final class HAProxyMaps {
-    let made = GeneratedMaps()
-    var all: [String: Settings] { made.all }
+    let generatedMaps = GeneratedMaps()
+    var all: [String: Settings] { generatedMaps.all }
     /// The lines of a map's file, without comments; nil where it cannot be read.
     private let lines: (String) -> [String]?
     /// Whether a file exists at its configured path, rather than next to the configuration.
-    private let isThere: (String) -> Bool
+    private let fileExists: (String) -> Bool
 
-    init(lines: @escaping (String) -> [String]?, isThere: @escaping (String) -> Bool) {
+    init(lines: @escaping (String) -> [String]?, fileExists: @escaping (String) -> Bool) {
         self.lines = lines
-        self.isThere = isThere
+        self.fileExists = fileExists
     }
 
     /// A parsed `map` converter.
@@ -19,7 +19,7 @@ final class HAProxyMaps {
         /// The match method, such as `str` or `beg`.
         var method: String
         var path: String
-        var otherwise: String?
+        var defaultValue: String?
 
         /// Returns nil if the converter is not a map.
         init?(_ text: String) {
@@ -27,7 +27,7 @@ final class HAProxyMaps {
             guard let match = text.wholeMatch(of: form) else { return nil }
             method = match.output.1.map(String.init) ?? "str"
             path = String(match.output.2)
-            otherwise = match.output.3.map(String.init)
+            defaultValue = match.output.3.map(String.init)
         }
     }
 
@@ -39,21 +39,21 @@ final class HAProxyMaps {
         source.converters.removeLast()
         let isHost = source.subject == .host
         let ignoresCase = source.converters.contains("lower")
-        source.converters.removeAll { $0 == "lower" || isHost && HAProxyFetch.ofHosts.contains($0) }
+        source.converters.removeAll { $0 == "lower" || isHost && HAProxyFetch.portStrippingConverters.contains($0) }
         let entries = lines.map { $0.split(maxSplits: 1, whereSeparator: \.isWhitespace).map(String.init) }
         guard let key = HAProxyTemplate.name(of: source, self), entries.allSatisfy({ $0.count == 2 }),
             let kind = kind(converter.method, isHost: isHost, keys: entries.map { $0[0] })
         else { return nil }
         var settings = Settings(entries: [.init(key: "key", value: .text("${\(key)}"))])
         settings[kind] = .text(converter.path)
-        if !isThere(converter.path) {
+        if !fileExists(converter.path) {
             let values = entries.map { Settings.Entry(key: $0[0], value: .text($0[1])) }
             settings[kind] = .mapping(Settings(entries: values))
         }
-        settings["default"] = converter.otherwise.map { .text($0) }
+        settings["default"] = converter.defaultValue.map { .text($0) }
         if ignoresCase, ["exact", "prefix"].contains(kind) { settings["ignore_case"] = "true" }
         let file = converter.path.split(separator: "/").last.map(String.init) ?? converter.path
-        return made.name(of: settings, String(file.prefix { $0 != "." }))
+        return generatedMaps.name(of: settings, String(file.prefix { $0 != "." }))
     }
 
     /// The Apus map type for an HAProxy match method, or nil if there is none.

@@ -6,7 +6,7 @@ extension HAProxyRules {
     /// Translates a line into `response_rules`.
     ///
     /// Returns nil if it is not such a rule.
-    func answerRules(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
+    func responseRules(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         guard line.name.hasPrefix("http-response ") || line.name.hasPrefix("http-after-response ") else { return nil }
         let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
         let words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
@@ -16,19 +16,19 @@ extension HAProxyRules {
         guard ["set-header", "add-header", "del-header"].contains(kind) && !conditions.isEmpty || isRule else {
             return nil
         }
-        guard let match = match(conditions), let change = answerChange(kind, words) else {
-            remarks.add(.missing, line.text, at: line.place, "set response_rules for the routes")
+        guard let match = match(conditions), let change = responseChange(kind, words) else {
+            remarks.add(.missing, line.text, at: line.position, "set response_rules for the routes")
             return []
         }
         var rule = change
         if !match.isEmpty { rule.entries.insert(.init(key: "match", value: .mapping(match)), at: 0) }
         let rest = parts.filter { !$0.hasUnknown }
         let setting = Setting.mapping(rule)
-        return [Change(when: ConditionExpression.all(rest).resolvedAlone) { $0.append([setting], to: ["response_rules"]) }]
+        return [Change(when: ConditionExpression.all(rest).simplified) { $0.append([setting], to: ["response_rules"]) }]
     }
 
     /// The modification that a rule makes to the response.
-    private func answerChange(_ kind: String, _ words: [String]) -> Settings? {
+    private func responseChange(_ kind: String, _ words: [String]) -> Settings? {
         guard let first = words.first else { return nil }
         var change = Settings()
         let value = HAProxyTemplate.template(words.dropFirst().joined(separator: " "), maps)
@@ -39,7 +39,7 @@ extension HAProxyRules {
         case "add-header": change[["headers", "add", first]] = value.map { .text($0) }
         default:
             guard words.count > 2 else { return nil }
-            let expression = Pattern(kind: .expression, text: words[1]).expression
+            let expression = Pattern(kind: .regexSearch, text: words[1]).regex
             let text = words[2...].joined(separator: " ").replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
             guard !text.contains("%[") else { return nil }
             change[["replace", first.lowercased()]] = ["regex": .text(expression), "with": .text(text)]

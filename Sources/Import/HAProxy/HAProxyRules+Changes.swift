@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension HAProxyRules {
     /// Headers that Apus sets automatically, with their values.
-    private static let ownFields = [
+    private static let automaticHeaders = [
         "x-forwarded-for": "${client_ip}", "x-real-ip": "${client_ip}", "x-forwarded-host": "${host}",
         "x-forwarded-port": "${port}", "x-forwarded-proto": "${scheme}",
     ]
@@ -17,26 +17,26 @@ extension HAProxyRules {
         switch kind {
         case "reqadd", "rspadd":
             words = (words.first ?? "").split(separator: ":", maxSplits: 1).map { String($0.drop { $0 == " " }) }
-            apply = written(line, words, isAdded: true)
-        case "set-header", "add-header": apply = written(line, words, isAdded: kind == "add-header")
-        case "del-header", "rspdel", "rspidel", "reqdel", "reqidel": apply = removed(line, words)
+            apply = setHeader(line, words, isAdded: true)
+        case "set-header", "add-header": apply = setHeader(line, words, isAdded: kind == "add-header")
+        case "del-header", "rspdel", "rspidel", "reqdel", "reqidel": apply = removeHeader(line, words)
         case "reqrep", "reqirep":
-            if let words = Self.pathWords(words) { return path(line, words, when, replaces: true) }
+            if let words = Self.legacyPathRewrite(words) { return path(line, words, when, replaces: true) }
             // The legacy way to rewrite the Host header.
             let match = words.dropFirst().first?.wholeMatch(of: #/Host: (\S+)/#)
             guard let host = match.map({ String($0.output.1) }) else {
                 // A regex that starts with a header name does not target the request line.
-                guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else { return missing(line) }
+                guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else { return reportUnsupported(line) }
                 return unserved(line, .all([when, Self.paths(of: search, ignoringCase: kind == "reqirep")]))
             }
             apply = { $0["rewrite.host"] = .text(host) }
         case "set-path", "set-uri", "set-pathq": return path(line, words, when, replaces: false)
         case "replace-path", "replace-uri", "replace-pathq": return path(line, words, when, replaces: true)
-        case "replace-header", "replace-value": return replaced(line, words, when)
+        case "replace-header", "replace-value": return replaceHeader(line, words, when)
         case "set-query":
             let query = words.first.flatMap { HAProxyTemplate.template($0, maps) }
             apply = query.map { text in { $0["rewrite.query"] = .text(text) } }
-            if query == nil { return missing(line) }
+            if query == nil { return reportUnsupported(line) }
         case "unique-id-header":
             guard let name = words.first, section.last("unique-id-format") != nil else { return nil }
             return [Change(when: .constant(true)) { $0[["request_headers", "set", name]] = "${request_id}" }]
@@ -49,18 +49,18 @@ extension HAProxyRules {
         default: return nil
         }
         guard let apply else { return nil }
-        let isOfRequests = Self.direction(line) == "request_headers"
+        let isRequestRule = Self.direction(line) == "request_headers"
         let name = words.first?.trimmingSuffix(":") ?? ""
         // Automatic headers already replace whatever the client sent.
-        let isOwn = Self.ownFields[name.lowercased()] != nil
-        let removal = isOfRequests && !isOwn && !name.isEmpty ? removed(line, [name]) : nil
+        let isAutomatic = Self.automaticHeaders[name.lowercased()] != nil
+        let removal = isRequestRule && !isAutomatic && !name.isEmpty ? removeHeader(line, [name]) : nil
         guard !when.hasUnknown else {
-            _ = missing(line)
+            _ = reportUnsupported(line)
             // Remove the header, so that clients cannot spoof it.
             return removal.map { [Change(when: .constant(true), apply: $0)] }
         }
         let isForAnswers = line.name.hasPrefix("http-after-response")
-        return [Change(when: when.resolvedAlone, isForAnswers: isForAnswers, apply: apply, otherwise: removal)]
+        return [Change(when: when.simplified, appliesToLocalResponses: isForAnswers, apply: apply, fallback: removal)]
     }
 
     /// The setting that the rule changes: `request_headers` or `response_headers`.
@@ -71,25 +71,25 @@ extension HAProxyRules {
     /// The change that sets or adds a header.
     ///
     /// Returns nil for an automatic header, and for an unsupported one, which is reported.
-    private func written(_ line: HAProxyLine, _ words: [String], isAdded: Bool) -> ((inout Settings) -> Void)? {
+    private func setHeader(_ line: HAProxyLine, _ words: [String], isAdded: Bool) -> ((inout Settings) -> Void)? {
         guard words.count > 1 else { return nil }
         let (name, direction) = (words[0].trimmingSuffix(":"), Self.direction(line))
         let lower = name.lowercased()
         if lower == "x-forwarded-proto", line.words.contains(where: { $0.contains("ssl_fc") }) { return nil }
         guard let value = HAProxyTemplate.template(words[1...].joined(separator: " "), maps) else {
-            _ = missing(line)
-            return direction == "request_headers" && Self.ownFields[lower] == nil ? removed(line, [name]) : nil
+            _ = reportUnsupported(line)
+            return direction == "request_headers" && Self.automaticHeaders[lower] == nil ? removeHeader(line, [name]) : nil
         }
-        if direction == "request_headers", Self.ownFields[lower] == value {
+        if direction == "request_headers", Self.automaticHeaders[lower] == value {
             // The listening port may differ from the port that the client requested.
             return lower == "x-forwarded-port" ? { $0[[direction, "set", "X-Forwarded-Port"]] = .text(value) } : nil
         }
         if lower == "host", direction == "request_headers" { return { $0["rewrite.host"] = .text(value) } }
         // Appending to an automatic header would give it two values.
-        let isBehind = isAdded && !(direction == "request_headers" && Self.ownFields[lower] != nil)
+        let appends = isAdded && !(direction == "request_headers" && Self.automaticHeaders[lower] != nil)
         return { settings in
             settings[[direction, "remove"]] = settings[[direction, "remove"]].flatMap { Self.without(name, $0) }
-            if isBehind {
+            if appends {
                 settings.append([.text(value)], to: [direction, "add", name])
             } else {
                 settings[[direction, "set", name]] = .text(value)
@@ -97,17 +97,17 @@ extension HAProxyRules {
         }
     }
 
-    private func removed(_ line: HAProxyLine, _ words: [String]) -> ((inout Settings) -> Void)? {
+    private func removeHeader(_ line: HAProxyLine, _ words: [String]) -> ((inout Settings) -> Void)? {
         let name = String((words.first ?? "").filter { $0 != "^" }.prefix { $0 != ":" })
         let direction = Self.direction(line)
         let isRequest = direction == "request_headers"
         // Host is mandatory, and automatic headers already replace whatever the client sent.
-        guard !name.isEmpty, !isRequest || name.lowercased() != "host" && Self.ownFields[name.lowercased()] == nil
+        guard !name.isEmpty, !isRequest || name.lowercased() != "host" && Self.automaticHeaders[name.lowercased()] == nil
         else {
             return nil
         }
         if words.contains("-m"), !(isRequest && name.lowercased().hasPrefix("x-forwarded-")) {
-            remarks.add(.missing, line.text, at: line.place, "set \(direction).remove to each header name")
+            remarks.add(.missing, line.text, at: line.position, "set \(direction).remove to each header name")
             return nil
         }
         return { settings in
@@ -121,11 +121,11 @@ extension HAProxyRules {
         return rest.isEmpty ? nil : .list(rest)
     }
 
-    private func missing(_ line: HAProxyLine) -> [Change]? {
+    private func reportUnsupported(_ line: HAProxyLine) -> [Change]? {
         remarks.add(
             .missing,
             line.text,
-            at: line.place,
+            at: line.position,
             "set request_headers, response_headers or rewrite for the routes"
         )
         return nil
@@ -136,35 +136,35 @@ extension HAProxyRules {
         guard !expression.contains("|"),
             let start = expression.prefixMatch(of: #/\^\([^()]*\) (\/[A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1
         else { return .constant(true) }
-        return .condition(.path, [Pattern(kind: .expression, text: "^\(start)", ignoresCase: ignoringCase)])
+        return .condition(.path, [Pattern(kind: .regexSearch, text: "^\(start)", ignoresCase: ignoringCase)])
     }
 
     /// Replaces an unsupported path rewrite with a 501, so that no backend receives a wrong path.
     private func unserved(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change] {
-        let comment = remarks.add(.unserved, line.text, at: line.place, "add a route with rewrite.path")
-        return [Change(when: when.resolvedAlone, answer: .unserved(comment))]
+        let comment = remarks.add(.unserved, line.text, at: line.position, "add a route with rewrite.path")
+        return [Change(when: when.simplified, response: .unserved(comment))]
     }
 
     /// The change that replaces a header value if a regex matches it.
-    private func replaced(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression) -> [Change]? {
-        guard words.count > 2, !when.hasUnknown else { return missing(line) }
+    private func replaceHeader(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression) -> [Change]? {
+        guard words.count > 2, !when.hasUnknown else { return reportUnsupported(line) }
         if line.name.hasSuffix("replace-value") {
             remarks.add(
                 .changed,
                 line.text,
-                at: line.place,
+                at: line.position,
                 "the value is compared as a whole, also where it has commas"
             )
         }
         let name = words[0].lowercased()
         let text = words[2...].joined(separator: " ").replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
-        guard let value = HAProxyTemplate.template(text, maps) else { return missing(line) }
+        guard let value = HAProxyTemplate.template(text, maps) else { return reportUnsupported(line) }
         let source = name == "host" ? "${host}" : "${header:\(name)}"
-        let map = maps.made.name(of: source, matching: words[1], value, else: source, as: "new-\(name)")
-        if name == "host" { return [Change(when: when.resolvedAlone) { $0["rewrite.host"] = "${map:\(map)}" }] }
-        let isThere = ConditionExpression.condition(.header(name), [.anything])
+        let map = maps.generatedMaps.name(of: source, matching: words[1], value, else: source, as: "new-\(name)")
+        if name == "host" { return [Change(when: when.simplified) { $0["rewrite.host"] = "${map:\(map)}" }] }
+        let isPresent = ConditionExpression.condition(.header(name), [.anything])
         return [
-            Change(when: ConditionExpression.all([when, isThere]).resolvedAlone) {
+            Change(when: ConditionExpression.all([when, isPresent]).simplified) {
                 $0[["request_headers", "set", words[0]]] = "${map:\(map)}"
             }
         ]
@@ -173,7 +173,7 @@ extension HAProxyRules {
     /// Extracts the path regex and replacement from a legacy request-line rewrite whose first group is the method.
     ///
     /// Returns nil for other rules.
-    private static func pathWords(_ words: [String]) -> [String]? {
+    private static func legacyPathRewrite(_ words: [String]) -> [String]? {
         guard words.count == 2,
             let parts = words[0].wholeMatch(of: #/\^\((?:\[\^ :?\]|\.)[*+](\) \/| \/\))([^ ]*)/#)?.output
         else { return nil }
@@ -193,7 +193,7 @@ extension HAProxyRules {
         } else if let match = (words.first ?? "").wholeMatch(
             of: #/%\[(?:path|url|pathq),regsub\(\^([^,()\[\].*+?|$\\]*?)\/?,([^,)\\]*)(?:,[a-z]*)?\)\]/#
         ) {
-            let target = MatchBuilder.withoutFinalSlash(String(match.output.2))
+            let target = MatchBuilder.withoutTrailingSlash(String(match.output.2))
             change = SimplifiedRewrite("^\(match.output.1)/(.*)$", (target == "/" ? "" : target) + "/$1")
         } else if let template = HAProxyTemplate.template(words.first ?? "", maps), !when.hasUnknown {
             return newPath(template, when, keepsQuery: line.name.hasSuffix("path"))
@@ -201,9 +201,9 @@ extension HAProxyRules {
         guard let change, !when.hasUnknown else { return unserved(line, when) }
         let target = change.target.replacing(#/\$(\d)/#) { "${\($0.output.1)}" }.replacing("$uri", with: "${path}")
         if change.prefix == nil, target == "${path}" { return [] }
-        let meaning = PathCaptures(groups: change.expression, prefix: change.replaced)
+        let captures = PathCaptures(groups: change.expression, prefix: change.replacedPrefix)
         return [
-            Change(when: when.resolvedAlone, paths: change.condition, meaning: meaning, newPath: change.kind) {
+            Change(when: when.simplified, paths: change.condition, captures: captures, newPath: change.kind) {
                 settings in
                 if let prefix = change.prefix {
                     settings["rewrite.path_prefix"] = .text(prefix)
@@ -222,7 +222,7 @@ extension HAProxyRules {
         let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         if text == "${path}", isKept { return [] }
         return [
-            Change(when: when.resolvedAlone, newPath: .init(template: parts[0])) { settings in
+            Change(when: when.simplified, newPath: .init(template: parts[0])) { settings in
                 settings["rewrite.path"] = .text(parts[0])
                 if parts.count == 2 || !isKept { settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             }
@@ -232,7 +232,7 @@ extension HAProxyRules {
 
 extension Settings {
     /// Gives a backend's request changes precedence, because its rules run after the frontend's.
-    mutating func keepRequestChanges(of backend: Settings) {
+    mutating func applyRequestOverrides(of backend: Settings) {
         for key in ["rewrite.host", "rewrite.query"] { self[key] = backend[key] ?? self[key] }
         let set = backend["request_headers.set"]?.settings.entries ?? []
         let removed = backend["request_headers.remove"]?.elements ?? []

@@ -17,7 +17,7 @@ extension HAProxyRules {
         else { return nil }
         let isRate = match.output.1 == "rate"
         // An HTTP listener can limit the request rate, but not the connection rate.
-        guard let except = Self.spared(by: others), !isRate || section.listenerKind == .tcp else { return nil }
+        guard let except = Self.exemptNetworks(by: others), !isRate || section.listenerKind == .tcp else { return nil }
         var limit = Settings()
         limit["connections"] = .text("\(max(1, match.output.3 == "gt" ? count : count - 1))")
         if isRate {
@@ -26,16 +26,16 @@ extension HAProxyRules {
             limit["per"] = ValueConversion.milliseconds.value([period]) ?? "10s"
             limit["key"] = "client_ip"
         } else if section.listenerKind == .http {
-            remarks.add(.changed, line.text, at: line.place, "only connections with an active request are counted")
+            remarks.add(.changed, line.text, at: line.position, "only connections with an active request are counted")
         }
         if !except.isEmpty { limit.append(except, to: ["except"]) }
-        return Change(when: .constant(true), isGuard: true) {
+        return Change(when: .constant(true), restrictsAccess: true) {
             $0[isRate ? "rate_limit" : "client_limit"] = .mapping(limit)
         }
     }
 
     /// The client networks that the conditions exempt, or nil if they test anything else.
-    private static func spared(by conditions: [ConditionExpression]) -> [Setting]? {
+    private static func exemptNetworks(by conditions: [ConditionExpression]) -> [Setting]? {
         guard let lists = ConditionExpression.all(conditions).alternatives(), lists.count == 1 else { return nil }
         let isSimple = lists[0].allSatisfy { $0?.subject == .client && $0?.isNegated == true }
         return isSimple ? lists[0].flatMap { $0?.patterns ?? [] }.map { .text($0.text) } : nil
@@ -48,10 +48,10 @@ extension HAProxySection {
     /// If unset, HTTP is assumed for a section with HTTP rules.
     var listenerKind: ImportedConfig.Kind {
         if let mode = last("mode") { return mode.arguments.first == "http" ? .http : .tcp }
-        return looksAtRequests ? .http : .tcp
+        return hasHTTPRules ? .http : .tcp
     }
 
-    private var looksAtRequests: Bool {
+    private var hasHTTPRules: Bool {
         lines.contains { line in
             line.name.hasPrefix("http-") && !line.name.hasPrefix("http-check") || line.name == "option httplog"
                 || line.name == "option forwardfor" || line.name == "redirect"
@@ -60,23 +60,23 @@ extension HAProxySection {
     }
 
     /// Sets `mode http` on a frontend that has no mode but uses HTTP backends, so that their rules are not lost.
-    func withMode(among sections: [Self]) -> Self {
-        guard kind == "frontend", last("mode") == nil, !looksAtRequests else { return self }
+    func withInferredMode(among sections: [Self]) -> Self {
+        guard kind == "frontend", last("mode") == nil, !hasHTTPRules else { return self }
         let names = Set((all("use_backend") + all("default_backend")).compactMap(\.arguments.first))
         let backends = sections.filter { $0.kind != "frontend" && names.contains($0.name) }
         guard backends.contains(where: { $0.listenerKind == .http }) else { return self }
         var section = self
-        section.lines.append(HAProxyLine(words: ["mode", "http"], place: place))
+        section.lines.append(HAProxyLine(words: ["mode", "http"], position: position))
         return section
     }
 }
 
 extension ImportedConfig.Listener {
     /// Moves connection limits from the steps to the listener, because TCP routes cannot have limits.
-    mutating func takeLimits(of steps: [RoutingStep]) {
+    mutating func hoistLimits(of steps: [RoutingStep]) {
         for step in steps {
             switch step {
-            case .group(_, let inner): takeLimits(of: inner)
+            case .group(_, let inner): hoistLimits(of: inner)
             case .route(_, let route):
                 for key in ["rate_limit", "client_limit"] where settings[key] == nil {
                     if route.settings["\(key).connections"] != nil { settings[key] = route.settings[key] }

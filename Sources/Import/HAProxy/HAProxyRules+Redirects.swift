@@ -11,7 +11,7 @@ extension HAProxyRules {
         // A line break would start additional headers.
         if (value("location") ?? value("prefix"))?.contains("\\n") ?? false {
             return .unserved(
-                remarks.add(.unserved, line.text, at: line.place, "add a route with redirect and these headers")
+                remarks.add(.unserved, line.text, at: line.position, "add a route with redirect and these headers")
             )
         }
         if let scheme = value("scheme") {
@@ -21,28 +21,28 @@ extension HAProxyRules {
             if line.words.contains("drop-query") { route?.target["redirect.strip_query"] = "true" }
             if status != 301 { route?.target["redirect.status"] = .text("\(status)") }
         } else if let target = value("location"), let template = HAProxyTemplate.template(target, maps) {
-            route = located(template, status)
+            route = redirectRoute(template, status)
         } else if let target = value("prefix"), let template = HAProxyTemplate.template(target, maps) {
-            let start = template == "/" ? "" : MatchBuilder.withoutFinalSlash(template)
+            let start = template == "/" ? "" : MatchBuilder.withoutTrailingSlash(template)
             let query = line.words.contains("drop-query") ? "" : HAProxyTemplate.query(maps)
-            route = located(start + "${path}" + slash + query, status)
+            route = redirectRoute(start + "${path}" + slash + query, status)
         }
         let cookie =
             value("set-cookie").map { "\($0); path=/;" }
             ?? value("clear-cookie").map { "\($0.hasSuffix("=") ? $0 : $0 + "="); path=/; Max-Age=0;" }
         if let cookie { route?.settings[["response_headers", "add", "Set-Cookie"]] = .text(cookie) }
-        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.place, "add a route with redirect"))
+        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.position, "add a route with redirect"))
     }
 
     /// A redirect to a URL or path, which may contain Apus variables.
     ///
     /// A relative target is sent unchanged, because a downstream proxy may have terminated TLS.
-    private func located(_ target: String, _ status: Int) -> ImportedRoute {
+    private func redirectRoute(_ target: String, _ status: Int) -> ImportedRoute {
         var route = ImportedRoute(target: Settings())
         let query = HAProxyTemplate.query(maps)
-        let place = target.hasSuffix(query) ? target.dropLast(query.count) : target[...]
+        let url = target.hasSuffix(query) ? target.dropLast(query.count) : target[...]
         let form = #/(https?):\/\/(\$\{host\}|[^\/:$?#]+)(?::(\d+))?((?:\/|\$\{path\})[^?#]*)?/#
-        guard let parts = place.wholeMatch(of: form), !place.contains("${query}"), !place.contains(query) else {
+        guard let parts = url.wholeMatch(of: form), !url.contains("${query}"), !url.contains(query) else {
             route.target["respond.status"] = .text("\(status)")
             route.target["respond.headers.location"] = .text(target)
             return route

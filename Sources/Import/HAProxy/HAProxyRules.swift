@@ -18,24 +18,24 @@ struct HAProxyRules {
         /// The paths that the rule's regex matches, after earlier rewrites.
         var paths = ConditionExpression.constant(true)
         /// Whether the change also applies to responses that Apus generates.
-        var isForAnswers = false
+        var appliesToLocalResponses = false
         /// Whether the change restricts access, in which case it is never dropped.
-        var isGuard = false
+        var restrictsAccess = false
         /// The parts of the original path that the new path references.
-        var meaning: PathCaptures?
+        var captures: PathCaptures?
         /// The path rewrite, if any.
         var newPath: RewrittenPath.Kind?
         /// The response to send instead of proxying, if the change cannot be imported.
-        var answer: ImportedRoute?
+        var response: ImportedRoute?
         var apply: (inout Settings) -> Void = { _ in }
         /// Applied instead if there are too many conditional changes, so that clients cannot spoof an identity header.
-        var otherwise: ((inout Settings) -> Void)?
+        var fallback: ((inout Settings) -> Void)?
     }
 
     /// The maximum number of conditional changes per route.
     ///
     /// Each one doubles the number of routes.
-    private static let changeLimit = 3
+    private static let maxConditionalChanges = 3
 
     /// The steps for the section's rules, followed by `later` with the rules' changes applied.
     func steps(before later: [RoutingStep]) -> [RoutingStep] {
@@ -44,68 +44,68 @@ struct HAProxyRules {
         // Requests that an `allow` rule lets pass skip all later rules of its kind.
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules see the path that an earlier one has set.
-        var moved: RewrittenPath?
-        let lines = section.lines.inOrderOfRules.filter { $0.name != "acl" }
-        let movesTooMuch = lines.count(where: movesSomePaths) > Self.changeLimit
+        var rewritten: RewrittenPath?
+        let lines = section.lines.inEvaluationOrder.filter { $0.name != "acl" }
+        let hasTooManyRewrites = lines.count(where: rewritesConditionally) > Self.maxConditionalChanges
         for (index, line) in lines.enumerated() {
             let isTCP = line.name.hasPrefix("tcp-request")
             // `allow` does not skip response rules or legacy redirects.
             let kind = isTCP ? line.name : line.words[0]
             let own = conditions.condition(of: line)
-            let when = ConditionExpression.all([moved?.seen(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
-                .resolvedAlone
+            let when = ConditionExpression.all([rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
+                .simplified
             if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
                 if !when.hasUnknown { allowed[kind, default: []].append(when) }
             } else if let limit = limit(line, when) {
                 changes += limit
             } else if let passwords = passwords(line, when) {
                 changes += passwords
-            } else if let route = answer(line) {
+            } else if let route = localResponse(line) {
                 steps.append(.route(when, commented(route, line, when)))
-            } else if let rules = answerRules(line, when) {
+            } else if let rules = responseRules(line, when) {
                 changes += rules
             } else if let change = change(line, when: when) {
                 changes += change.map { change in
                     var change = change
                     change.when =
-                        ConditionExpression.all([change.when, moved?.seen(in: change.paths) ?? change.paths])
-                        .resolvedAlone
+                        ConditionExpression.all([change.when, rewritten?.undoingRewrite(in: change.paths) ?? change.paths])
+                        .simplified
                     // Each tracked rewrite doubles later conditions, and these rewrites would be dropped anyway.
-                    if movesTooMuch, change.newPath != nil, change.when != .constant(true) { return crowdedOut(change) }
-                    return followed(change, of: line, lines[(index + 1)...], later, &moved)
+                    if hasTooManyRewrites, change.newPath != nil, change.when != .constant(true) { return overLimitResponse(change) }
+                    return trackRewrite(change, of: line, lines[(index + 1)...], later, &rewritten)
                 }
-            } else if case .refused? = HAProxyKeywordTable.rule(for: line.name)?.chosen(for: line.arguments) {
+            } else if case .refused? = HAProxyKeywordTable.rule(for: line.name)?.resolved(for: line.arguments) {
                 // The rule could have denied any client.
                 steps.append(.route(when, .status(403)))
             }
         }
-        changes = limited(changes)
-        let following = moved.map { later.map($0.seen) } ?? later
+        changes = droppingExcessChanges(changes)
+        let following = rewritten.map { later.map($0.undoingRewrite) } ?? later
         return (steps + following).enumerated().map { index, step in
-            Self.changed(step, index < steps.count ? changes.filter(\.isForAnswers) : changes)
+            Self.changed(step, index < steps.count ? changes.filter(\.appliesToLocalResponses) : changes)
         }
     }
 
     /// Drops the conditional changes if there are too many.
-    private func limited(_ changes: [Change]) -> [Change] {
-        let count = changes.count { $0.when != .constant(true) && !$0.isGuard && $0.answer == nil }
-        guard count > Self.changeLimit, let first = section.lines.first else { return changes }
+    private func droppingExcessChanges(_ changes: [Change]) -> [Change] {
+        let count = changes.count { $0.when != .constant(true) && !$0.restrictsAccess && $0.response == nil }
+        guard count > Self.maxConditionalChanges, let first = section.lines.first else { return changes }
         let text = "\(section.kind) \(section.name)"
         remarks.add(
             .missing,
             text,
-            at: first.place,
+            at: first.position,
             "too many conditional changes: add them to the routes that need them"
         )
         return changes.compactMap { change in
-            if change.when == .constant(true) || change.isGuard || change.answer != nil { return change }
-            guard change.newPath == nil else { return crowdedOut(change) }
-            return change.otherwise.map { Change(when: .constant(true), apply: $0) }
+            if change.when == .constant(true) || change.restrictsAccess || change.response != nil { return change }
+            guard change.newPath == nil else { return overLimitResponse(change) }
+            return change.fallback.map { Change(when: .constant(true), apply: $0) }
         }
     }
 
     /// Whether a rule changes the paths of some requests, and not of all.
-    private func movesSomePaths(_ line: HAProxyLine) -> Bool {
+    private func rewritesConditionally(_ line: HAProxyLine) -> Bool {
         guard line.name.contains(#/^req|-(path|uri)/#) else { return false }
         return (change(line, when: conditions.condition(of: line)) ?? []).contains {
             $0.newPath != nil && ($0.when != .constant(true) || $0.paths != .constant(true))
@@ -113,40 +113,40 @@ struct HAProxyRules {
     }
 
     /// Replaces a path rewrite with a 501 because there are too many conditions.
-    private func crowdedOut(_ change: Change) -> Change {
+    private func overLimitResponse(_ change: Change) -> Change {
         let advice = "too many conditional path rewrites: add a route with rewrite for each"
-        let place = section.lines.first?.place ?? section.place
-        let comment = remarks.add(.unserved, "\(section.kind) \(section.name)", at: place, advice)
-        return Change(when: change.when, answer: .unserved(comment))
+        let position = section.lines.first?.position ?? section.position
+        let comment = remarks.add(.unserved, "\(section.kind) \(section.name)", at: position, advice)
+        return Change(when: change.when, response: .unserved(comment))
     }
 
     /// Records a path rewrite for later rules and steps.
     ///
     /// Returns a 501 if their conditions cannot be translated.
-    private func followed(
+    private func trackRewrite(
         _ change: Change,
         of line: HAProxyLine,
         _ rules: ArraySlice<HAProxyLine>,
         _ steps: [RoutingStep],
-        _ moved: inout RewrittenPath?
+        _ rewritten: inout RewrittenPath?
     ) -> Change {
         guard let kind = change.newPath else { return change }
-        let path = RewrittenPath(when: change.when, kind: kind, earlier: moved.map { [$0] } ?? [])
+        let path = RewrittenPath(when: change.when, kind: kind, earlier: rewritten.map { [$0] } ?? [])
         // Response rules do not test the path, and `use_backend` is among the steps.
         let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
-        guard later.allSatisfy(path.canFollow), steps.allSatisfy(path.canFollow) else {
+        guard later.allSatisfy(path.canTranslate), steps.allSatisfy(path.canTranslate) else {
             let advice = "later conditions test the rewritten path: add routes that match the original path"
             return Change(
                 when: change.when,
-                answer: .unserved(remarks.add(.unserved, line.text, at: line.place, advice))
+                response: .unserved(remarks.add(.unserved, line.text, at: line.position, advice))
             )
         }
-        let others = (moved.map { [$0.kind] } ?? []) + steps.flatMap(\.newPaths)
-        if !others.isEmpty, (others + [kind]).contains(.other) || moved?.canFollow(change.paths) == false {
+        let others = (rewritten.map { [$0.kind] } ?? []) + steps.flatMap(\.newPaths)
+        if !others.isEmpty, (others + [kind]).contains(.other) || rewritten?.canTranslate(change.paths) == false {
             let advice = "only prefix and fixed-path rewrites can be chained; otherwise just one rewrite is applied"
-            remarks.add(.changed, line.text, at: line.place, advice)
+            remarks.add(.changed, line.text, at: line.position, advice)
         }
-        moved = path
+        rewritten = path
         return change
     }
 
@@ -155,8 +155,8 @@ struct HAProxyRules {
         route.origin = line.origin
         guard when.hasUnknown else { return route }
         let advice = "its condition has no equivalent: add a match"
-        let comment = remarks.add(route.refuses ? .refused : .unserved, line.text, at: line.place, advice)
-        guard route.refuses else { return .unserved(comment) }
+        let comment = remarks.add(route.deniesRequests ? .refused : .unserved, line.text, at: line.position, advice)
+        guard route.deniesRequests else { return .unserved(comment) }
         route.comments.append(comment)
         return route
     }
@@ -168,13 +168,13 @@ struct HAProxyRules {
             var variants: [(when: ConditionExpression, route: ImportedRoute, paths: [RewrittenPath.Kind])] = [(when, route, [])]
             for change in changes {
                 variants = variants.flatMap { when, route, paths in
-                    guard route.isForwarded || change.isForAnswers else { return [(when, route, paths)] }
-                    var changed = change.answer.map { route.answered($0) } ?? route
+                    guard route.isProxied || change.appliesToLocalResponses else { return [(when, route, paths)] }
+                    var changed = change.response.map { route.replaced($0) } ?? route
                     if change.newPath != nil {
                         (changed.settings["rewrite.path"], changed.settings["rewrite.path_prefix"]) = (nil, nil)
                     }
                     change.apply(&changed.settings)
-                    if let meaning = change.meaning { changed.meaning = meaning }
+                    if let captures = change.captures { changed.captures = captures }
                     // The target of a redirect is no secret, so no password is needed to see it.
                     if changed.target["redirect"] != nil { changed.settings["basic_auth"] = nil }
                     let more = paths + [change.newPath].compactMap { $0 }
@@ -182,10 +182,10 @@ struct HAProxyRules {
                     return [(.all([when, change.when]), changed, more), (when, route, paths)]
                 }
             }
-            for index in variants.indices where variants[index].route.isForwarded {
-                variants[index].route.settings.keepRequestChanges(of: route.settings)
+            for index in variants.indices where variants[index].route.isProxied {
+                variants[index].route.settings.applyRequestOverrides(of: route.settings)
                 // The route's existing rewrite comes from a backend section, whose rules run last.
-                variants[index].route.join(variants[index].paths + [route.newPath].compactMap { $0 })
+                variants[index].route.combineRewrites(variants[index].paths + [route.newPath].compactMap { $0 })
             }
             if variants.count == 1 { return .route(variants[0].when, variants[0].route) }
             return .group(.constant(true), variants.map { .route($0.when, $0.route) })
@@ -208,15 +208,15 @@ struct HAProxyRules {
         }
         let status = line.words.firstIndex(of: "deny_status").flatMap { line.words.dropFirst($0 + 1).first } ?? "403"
         if section.listenerKind == .http, status != "429" {
-            remarks.add(.changed, line.text, at: line.place, "requests over the limit get 429, not \(status)")
+            remarks.add(.changed, line.text, at: line.position, "requests over the limit get 429, not \(status)")
         }
         if unknown.count == 1, let limit = connectionLimit(unknown[0], of: line, with: others) { return [limit] }
         guard unknown.count == 1, let rate = rate(unknown[0]) else {
-            remarks.add(.missing, line.text, at: line.place, "set rate_limit or client_limit")
+            remarks.add(.missing, line.text, at: line.position, "set rate_limit or client_limit")
             return []
         }
         return [
-            Change(when: ConditionExpression.all(others).resolvedAlone, isGuard: true) { settings in
+            Change(when: ConditionExpression.all(others).simplified, restrictsAccess: true) { settings in
                 // A route has one limit, so keep the stricter one.
                 if let other = settings["rate_limit"], other.rate < rate.rate { return }
                 settings["rate_limit"] = rate
@@ -256,14 +256,14 @@ struct HAProxyRules {
         default: break
         }
         if let name = HAProxyTemplate.name(of: fetch, maps) { return .text("${\(name)}") }
-        remarks.add(.changed, line.text, at: line.place, "the client IP is used as the key instead")
+        remarks.add(.changed, line.text, at: line.position, "the client IP is used as the key instead")
         return "client_ip"
     }
 
     // MARK: Local responses
 
     /// The route for a rule that responds directly, or nil for other rules.
-    private func answer(_ line: HAProxyLine) -> ImportedRoute? {
+    private func localResponse(_ line: HAProxyLine) -> ImportedRoute? {
         let words = line.words.prefix { $0 != "if" && $0 != "unless" }
         func value(_ name: String) -> String? {
             words.firstIndex(of: name).flatMap { words.indices.contains($0 + 1) ? words[$0 + 1] : nil }
@@ -272,44 +272,44 @@ struct HAProxyRules {
         case "http-request reject", "http-request silent-drop":
             return .status(
                 403,
-                comments: [remarks.add(.changed, line.text, at: line.place, "clients get a 403 response")]
+                comments: [remarks.add(.changed, line.text, at: line.position, "clients get a 403 response")]
             )
         case "block": return .status(403)
         case "http-request deny", "http-request tarpit":
-            return answer(line, value, status: value("deny_status") ?? value("status") ?? "403")
+            return localResponse(line, value, status: value("deny_status") ?? value("status") ?? "403")
         case "tcp-request connection", "tcp-request session", "tcp-request content":
             let action = line.arguments.first?.prefix { $0 != "(" }.description ?? ""
             if ["reject", "silent-drop"].contains(action) { return .status(403) }
-            if !Self.plainActions.contains(where: action.hasPrefix) {
-                remarks.add(.missing, line.text, at: line.place, "has no equivalent for TCP connections")
+            if !Self.harmlessActions.contains(where: action.hasPrefix) {
+                remarks.add(.missing, line.text, at: line.position, "has no equivalent for TCP connections")
             }
             return nil
         case "http-request auth":
             let advice = "set basic_auth for the route, with its users"
-            return .status(403, comments: [remarks.add(.refused, line.text, at: line.place, advice)])
+            return .status(403, comments: [remarks.add(.refused, line.text, at: line.position, advice)])
         case "http-request use-service":
             return .unserved(
-                remarks.add(.unserved, line.text, at: line.place, "use GET /metrics on the admin API")
+                remarks.add(.unserved, line.text, at: line.position, "use GET /metrics on the admin API")
             )
-        case "http-request return": return answer(line, value, status: value("status") ?? "200")
+        case "http-request return": return localResponse(line, value, status: value("status") ?? "200")
         case "http-request redirect", "redirect": return redirect(line, value)
         default: return nil
         }
     }
 
     /// The `tcp-request` actions that neither deny nor route a connection.
-    private static let plainActions = [
+    private static let harmlessActions = [
         "accept", "track-sc", "sc-", "capture", "set-var", "unset-var", "set-log-level", "set-mark", "set-nice",
         "set-tos",
         "expect-proxy",
     ]
 
     /// The response that a rule defines inline.
-    private func answer(_ line: HAProxyLine, _ value: (String) -> String?, status: String) -> ImportedRoute {
+    private func localResponse(_ line: HAProxyLine, _ value: (String) -> String?, status: String) -> ImportedRoute {
         var route = ImportedRoute.status(Int(status) ?? 403)
         if let text = value("string") ?? value("lf-string") {
             guard let body = value("string") ?? HAProxyTemplate.template(text, maps) else {
-                return .unserved(remarks.add(.unserved, line.text, at: line.place, "unsupported sample fetch"))
+                return .unserved(remarks.add(.unserved, line.text, at: line.position, "unsupported sample fetch"))
             }
             route.target["respond.body"] = .text(body)
         }
@@ -317,7 +317,7 @@ struct HAProxyRules {
         var rest = line.words.prefix { $0 != "if" && $0 != "unless" }
         while let index = rest.firstIndex(of: "hdr"), index + 2 < rest.endIndex {
             guard let text = HAProxyTemplate.template(rest[index + 2], maps) else {
-                return .unserved(remarks.add(.unserved, line.text, at: line.place, "unsupported sample fetch"))
+                return .unserved(remarks.add(.unserved, line.text, at: line.position, "unsupported sample fetch"))
             }
             route.target[["respond", "headers", rest[index + 1]]] = .text(text)
             rest = rest[(index + 3)...]
@@ -325,7 +325,7 @@ struct HAProxyRules {
         if let file = value("file") { route.target["respond.body"] = "${file:\(file)}" }
         if let file = value("lf-file") ?? value("errorfile") ?? value("default-errorfiles") {
             let advice = "set respond.body to the contents of \(file)"
-            return .unserved(remarks.add(.unserved, line.text, at: line.place, advice))
+            return .unserved(remarks.add(.unserved, line.text, at: line.position, advice))
         }
         return route
     }
@@ -333,9 +333,9 @@ struct HAProxyRules {
 
 extension ImportedRoute {
     /// Replaces this route's action with a local response.
-    fileprivate func answered(_ answer: Self) -> Self {
-        var route = answer
-        (route.match, route.origin, route.comments) = (match, origin, comments + answer.comments)
+    fileprivate func replaced(_ response: Self) -> Self {
+        var route = response
+        (route.match, route.origin, route.comments) = (match, origin, comments + response.comments)
         return route
     }
 }

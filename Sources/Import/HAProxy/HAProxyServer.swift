@@ -18,8 +18,8 @@ struct HAProxyServer {
         self.line = line
         name = line.arguments.first ?? ""
         address = Self.address(line.arguments.dropFirst().first ?? "", line)
-        for defaults in common { take(defaults.arguments[...]) }
-        take(line.arguments.dropFirst(2))
+        for defaults in common { parseOptions(defaults.arguments[...]) }
+        parseOptions(line.arguments.dropFirst(2))
     }
 
     private static func address(_ text: String, _ line: HAProxyLine) -> String {
@@ -30,24 +30,24 @@ struct HAProxyServer {
         if text.hasPrefix("unix@") { return "unix:" + text.dropFirst(5) }
         text = text.replacing(#/^\$\{env:(\w+)\}/#) { "${env:\($0.output.1)|backend}" }
         text = text.replacing(#/:\$\{env:(\w+)\}$/#) { ":${env:\($0.output.1)|8080}" }
-        guard let offset = offset(in: text) else { return NginxTarget.address(text, port: 80) }
+        guard let offset = portOffset(in: text) else { return NginxTarget.address(text, port: 80) }
         let host = text.prefix { $0 != ":" || text.hasPrefix("[") || text.contains("::") }
-        return "\(offset == 0 ? text : String(host))\(Self.clientsPort)\(offset)"
+        return "\(offset == 0 ? text : String(host))\(Self.portOffsetMarker)\(offset)"
     }
 
     /// A placeholder for the port that the client connected to, followed by an offset.
     ///
     /// See ``Site/resolvePorts()``.
-    static let clientsPort = ":port+"
+    static let portOffsetMarker = ":port+"
 
     /// The offset from the client's destination port: 0 if no port is given, nil for an absolute port.
-    private static func offset(in text: String) -> Int? {
+    private static func portOffset(in text: String) -> Int? {
         if let match = text.firstMatch(of: #/:([+-]\d+)$/#) { return Int(match.output.1) }
         let isAddress = text.hasPrefix("[") ? text.hasSuffix("]") : !text.contains(":")
         return isAddress && !text.isEmpty ? 0 : nil
     }
 
-    private mutating func take(_ words: ArraySlice<String>) {
+    private mutating func parseOptions(_ words: ArraySlice<String>) {
         var words = words
         while let word = words.popFirst() {
             guard let option = HAProxyKeywordTable.server[word] else {
@@ -65,8 +65,8 @@ struct HAProxyServer {
             } else {
                 flags.insert(word)
             }
-            switch option.rule.chosen(for: options[word].map { [$0] } ?? []) {
-            case .structure, .unneeded: break
+            switch option.rule.resolved(for: options[word].map { [$0] } ?? []) {
+            case .handled, .unneeded: break
             case let rule: unknown.append((text, rule))
             }
         }
@@ -77,7 +77,7 @@ struct HAProxyServer {
     var isChecked: Bool { flags.contains("check") }
 
     /// The options that affect the server's health check.
-    var checks: [String?] {
+    var checkOptions: [String?] {
         ["inter", "rise", "fall", "port", "addr"].map { options[$0] } + [flags.contains("check-ssl") ? "ssl" : nil]
     }
 

@@ -3,7 +3,7 @@ import ApusConfiguration
 /// Translates HAProxy format strings into Apus templates.
 enum HAProxyTemplate {
     /// Samples for which Apus has a variable.
-    private static let names = [
+    private static let variableNames = [
         "src": "client_ip", "src_port": "client_port", "dst_port": "port", "path": "path", "query": "query",
         "url": "path", "pathq": "path", "capture.req.uri": "path",
         "unique-id": "request_id", "ssl_c_s_dn": "certificate_subject", "uuid": "request_id", "hdr(host)": "host",
@@ -11,11 +11,11 @@ enum HAProxyTemplate {
         "HP": "path", "HPO": "path", "HU": "path",
     ]
     /// Samples that include both the path and the query.
-    static let withQuery: Set = ["url", "pathq", "capture.req.uri", "HU"]
+    static let samplesWithQuery: Set = ["url", "pathq", "capture.req.uri", "HU"]
 
     /// A template that expands to `?` and the query, or to nothing if there is no query.
     static func query(_ maps: HAProxyMaps) -> String {
-        "${map:\(maps.made.name(of: "${query}", matching: "^(.+)$", "?${1}", as: "query"))}"
+        "${map:\(maps.generatedMaps.name(of: "${query}", matching: "^(.+)$", "?${1}", as: "query"))}"
     }
 
     /// Replaces samples with Apus variables.
@@ -56,19 +56,19 @@ enum HAProxyTemplate {
             default: break
             }
         }
-        return name(of: fetch, maps).map { "${\($0)}" + (withQuery.contains(fetch.name) ? query(maps) : "") }
+        return name(of: fetch, maps).map { "${\($0)}" + (samplesWithQuery.contains(fetch.name) ? query(maps) : "") }
     }
 
     /// The Apus variable name for a sample, or nil if there is none.
     static func name(of fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         if fetch.converters.last?.hasPrefix("map") ?? false { return maps.name(of: fetch).map { "map:\($0)" } }
-        if let changed = replaced(fetch, maps) ?? part(fetch, maps) { return changed }
+        if let changed = regsubConverter(fetch, maps) ?? fieldConverter(fetch, maps) { return changed }
         // Hosts are case-insensitive, and `${host}` has no port.
         let isHost = fetch.subject == .host
         guard fetch.converters.allSatisfy({ $0 == "url_dec" || isHost }) else { return nil }
         let plain = fetch.argument.isEmpty ? fetch.name : "\(fetch.name)(\(fetch.argument.lowercased()))"
-        if let name = names[plain] { return name }
-        if let made = made(fetch, maps.made) { return "map:\(made)" }
+        if let name = variableNames[plain] { return name }
+        if let generatedMaps = derivedMap(fetch, maps.generatedMaps) { return "map:\(generatedMaps)" }
         switch fetch.subject {
         case .header(let name) where !name.isEmpty && !fetch.name.hasPrefix("ssl_"): return "header:\(name)"
         case .cookie(let name) where !name.isEmpty: return "cookie:\(name)"
@@ -78,18 +78,18 @@ enum HAProxyTemplate {
     }
 
     /// Generates a map that derives the sample from another variable.
-    private static func made(_ fetch: HAProxyFetch, _ made: GeneratedMaps) -> String? {
+    private static func derivedMap(_ fetch: HAProxyFetch, _ generatedMaps: GeneratedMaps) -> String? {
         switch fetch.name {
-        case "ssl_fc": return made.name(of: "${scheme}", matching: "^https$", "1", else: "0", as: "ssl-fc")
+        case "ssl_fc": return generatedMaps.name(of: "${scheme}", matching: "^https$", "1", else: "0", as: "ssl-fc")
         case "ssl_c_used", "ssl_fc_has_crt":
-            return made.name(of: "${certificate_subject}", matching: ".", "1", else: "0", as: "ssl-c-used")
+            return generatedMaps.name(of: "${certificate_subject}", matching: ".", "1", else: "0", as: "ssl-c-used")
         case "ssl_c_s_dn":
             // One part of the name, such as CN.
             guard let part = fetch.argument.wholeMatch(of: #/([A-Za-z]+)(?:,1)?/#)?.output.1.uppercased() else {
                 return nil
             }
             let expression = #"(?:^|,)\#(part)=((?:[^,\\]|\\.)+)"#
-            return made.name(
+            return generatedMaps.name(
                 of: "${certificate_subject}",
                 matching: expression,
                 "${1}",
@@ -102,7 +102,7 @@ enum HAProxyTemplate {
     /// Translates a `field` or `word` converter.
     ///
     /// Indices start at 1, and -1 is the last.
-    private static func part(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
+    private static func fieldConverter(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         guard fetch.subject != .host,
             let match = fetch.converters.last?.wholeMatch(of: #/(field|word)\((-1|\d{1,2}),(.)\)/#),
             let number = Int(match.output.2), number != 0
@@ -118,11 +118,11 @@ enum HAProxyTemplate {
             ? ("^\(separator)*", other + "+", separator + "+") : ("^", other + "*", separator)
         let expression = number < 0 ? "(\(part))$" : "\(start)(?:\(part)\(end)){\(number - 1)}(\(part))"
         let wanted = "\(fetch.name)-\(abs(number))"
-        return "map:" + maps.made.name(of: "${\(name)}", matching: expression, "${1}", as: wanted)
+        return "map:" + maps.generatedMaps.name(of: "${\(name)}", matching: expression, "${1}", as: wanted)
     }
 
     /// Translates a `regsub` converter.
-    private static func replaced(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
+    private static func regsubConverter(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         guard let last = fetch.converters.last, last.hasPrefix("regsub("), last.hasSuffix(")") else { return nil }
         let words = HAProxyFetch.split(String(last.dropFirst(7).dropLast()))
         var source = fetch
@@ -140,6 +140,6 @@ enum HAProxyTemplate {
         let target = words[1].replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
         let value = (shift == 1 ? "${1}" : "") + target + (behind.isEmpty ? "" : "${\(groups + shift + 1)}")
         let whole = flags + before + (shift == 1 ? "(?:\(expression))" : expression) + behind
-        return "map:" + maps.made.name(of: "${\(name)}", matching: whole, value, else: "${\(name)}", as: "changed")
+        return "map:" + maps.generatedMaps.name(of: "${\(name)}", matching: whole, value, else: "${\(name)}", as: "changed")
     }
 }

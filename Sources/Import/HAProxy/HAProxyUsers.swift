@@ -11,17 +11,17 @@ struct HAProxyUsers {
     private var users: [User] = []
 
     init(_ section: HAProxySection) {
-        func names(behind word: String, in words: [String]) -> [String] {
+        func names(after word: String, in words: [String]) -> [String] {
             guard let index = words.firstIndex(of: word), index + 1 < words.count else { return [] }
             return words[index + 1].split(separator: ",").map(String.init)
         }
         for line in section.lines where line.words[0] == "user" && line.words.count > 3 {
             let hash = line.words[2] == "insecure-password" ? "{PLAIN}\(line.words[3])" : line.words[3]
-            let groups = Set(names(behind: "groups", in: line.words))
+            let groups = Set(names(after: "groups", in: line.words))
             users.append(User(name: line.words[1], hash: hash, groups: groups))
         }
         for line in section.lines where line.words[0] == "group" && line.words.count > 1 {
-            for name in names(behind: "users", in: line.words) {
+            for name in names(after: "users", in: line.words) {
                 for index in users.indices where users[index].name == name { users[index].groups.insert(line.words[1]) }
             }
         }
@@ -43,7 +43,7 @@ extension HAProxyRules {
     /// Returns nil for other rules.
     func passwords(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         guard line.name == "http-request auth" else { return nil }
-        let when = when.withoutLoneParts
+        let when = when.flattened
         let parts = if case .all(let parts) = when { parts } else { [when] }
         var known: [String] = []
         let others = parts.filter { part in
@@ -64,9 +64,9 @@ extension HAProxyRules {
         if let index = line.words.firstIndex(of: "realm"), index + 1 < line.words.count {
             settings["realm"] = .text(line.words[index + 1])
         }
-        let asked = ConditionExpression.all(others).resolvedAlone
+        let asked = ConditionExpression.all(others).simplified
         return [
-            Change(when: asked, isForAnswers: true, isGuard: true) { route in
+            Change(when: asked, appliesToLocalResponses: true, restrictsAccess: true) { route in
                 var own = settings
                 // A request has one password, so its user has to be in the list of each rule.
                 if let others = route["basic_auth"]?.settings {
@@ -81,16 +81,16 @@ extension HAProxyRules {
 
 extension ConditionExpression {
     /// Unwraps single-element lists, which single-line named ACLs produce.
-    fileprivate var withoutLoneParts: Self {
+    fileprivate var flattened: Self {
         switch self {
-        case .any(let parts) where parts.count == 1: return parts[0].withoutLoneParts
+        case .any(let parts) where parts.count == 1: return parts[0].flattened
         case .all(let parts):
-            let flat = parts.map(\.withoutLoneParts).flatMap { part in
+            let flat = parts.map(\.flattened).flatMap { part in
                 if case .all(let inner) = part { inner } else { [part] }
             }
             return flat.count == 1 ? flat[0] : .all(flat)
         case .not(let inner):
-            let plain = inner.withoutLoneParts
+            let plain = inner.flattened
             if case .not(let same) = plain { return same }
             return .not(plain)
         default: return self

@@ -6,12 +6,12 @@ extension GeneratedMaps {
     /// The name of a map that yields `SUCCESS` for clients with a certificate and `NONE` otherwise.
     ///
     /// Clients with an invalid certificate have already been rejected.
-    var verification: String {
+    var clientVerifyMap: String {
         name(of: "${certificate_subject}", matching: ".", "SUCCESS", else: "NONE", as: "client-verify")
     }
 
     /// The step that denies clients without a certificate.
-    func refusingWithoutCertificate(status: Int) -> RoutingStep {
-        .route(.condition(.map(verification), [.exact("NONE")]), .status(status))
+    func requireClientCertificate(status: Int) -> RoutingStep {
+        .route(.condition(.map(clientVerifyMap), [.exact("NONE")]), .status(status))
     }
 }

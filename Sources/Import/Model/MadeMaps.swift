@@ -5,9 +5,9 @@ final class GeneratedMaps {
     private(set) var all: [String: Settings] = [:]
 
     /// The name of the map with these settings, creating the map if needed.
-    func name(of settings: Settings, _ wanted: String) -> String {
+    func name(of settings: Settings, _ preferredName: String) -> String {
         if let known = all.first(where: { $0.value == settings }) { return known.key }
-        let name = NameSanitizer.free(wanted, taken: all.keys)
+        let name = NameSanitizer.unique(preferredName, taken: all.keys)
         all[name] = settings
         return name
     }
@@ -17,34 +17,34 @@ final class GeneratedMaps {
     /// `key` and `value` are templates. In `value`, `${1}` is the first capture group.
     func name(
         of key: String,
-        matching expression: String,
+        matching regex: String,
         _ value: String,
         else otherwise: String? = nil,
-        as wanted: String
+        as preferredName: String
     )
         -> String
     {
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
-        settings[["regex", expression]] = .text(value)
+        settings[["regex", regex]] = .text(value)
         settings["default"] = otherwise.map { .text($0) }
-        return name(of: settings, wanted)
+        return name(of: settings, preferredName)
     }
 }
 
 /// Finds the capture groups of a regex.
 enum RegexCaptureGroups {
     /// The named groups and their numbers.
-    static func names(in expression: String) -> [(name: String, number: Int)] {
-        all(in: expression).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }
+    static func names(in regex: String) -> [(name: String, number: Int)] {
+        all(in: regex).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }
     }
 
-    static func count(in expression: String) -> Int { all(in: expression).count }
+    static func count(in regex: String) -> Int { all(in: regex).count }
 
     /// The name of each group, or nil if it is unnamed.
-    private static func all(in expression: String) -> [String?] {
+    private static func all(in regex: String) -> [String?] {
         var groups: [String?] = []
         var isInClass = false
-        var rest = expression[...]
+        var rest = regex[...]
         while let character = rest.popFirst() {
             switch character {
             case "\\": _ = rest.popFirst()

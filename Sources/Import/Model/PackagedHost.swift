@@ -5,9 +5,9 @@ package struct PackagedHost: Sendable {
     /// Sections that configure the node itself.
     ///
     /// A reload does not change them.
-    private static let sections = ["node", "cluster", "health", "admin", "metrics"]
+    private static let nodeSections = ["node", "cluster", "health", "admin", "metrics"]
     /// The command that makes systemd hold a listening socket.
-    private static let command = "sudo /usr/libexec/apus/hold-port"
+    private static let holdPortCommand = "sudo /usr/libexec/apus/hold-port"
 
     /// The host's configuration file, then the packaged default, which is used if the first is empty.
     let files: [String]
@@ -22,12 +22,12 @@ package struct PackagedHost: Sendable {
     /// Copies the host's node settings into the configuration and assigns shared systemd sockets to its listeners.
     ///
     /// Returns the commands to run before the configuration can be used.
-    func join(_ site: inout ImportedConfig, _ surroundings: any ConfigurationEnvironment) -> [String] {
+    func adapt(_ site: inout ImportedConfig, _ environment: any ConfigurationEnvironment) -> [String] {
         for file in self.files {
-            guard let bytes = try? surroundings.bytes(of: file),
+            guard let bytes = try? environment.bytes(of: file),
                 let document = try? YAMLDocument.read(bytes, file: file), !document.entries.isEmpty
             else { continue }
-            for section in Self.sections { site.settings[section] = document[section].map(Setting.init) }
+            for section in Self.nodeSections { site.settings[section] = document[section].map(Setting.init) }
             site.comments.append("Node settings are copied from \(file).")
             break
         }
@@ -51,11 +51,11 @@ package struct PackagedHost: Sendable {
             let usual = address.hasSuffix(":443") ? "https" : "http"
             let reserved = taken.union(["http", "https", "health"])
             let name =
-                taken.contains(usual) ? NameSanitizer.free(site.listeners[index].name, taken: reserved) : usual
+                taken.contains(usual) ? NameSanitizer.unique(site.listeners[index].name, taken: reserved) : usual
             taken.insert(name)
             site.listeners[index].settings["socket"] = .text(name)
             let isHeld = self.sockets[name].map { address.hasSuffix(":443") || $0.contains { $0.text == address } }
-            if isHeld != true { commands.append("\(Self.command) \(name) \(address)") }
+            if isHeld != true { commands.append("\(Self.holdPortCommand) \(name) \(address)") }
         }
         return commands
     }

@@ -10,20 +10,20 @@ struct PathCaptures: Equatable {
 
 extension ImportedRoute {
     /// Keeps capture references and prefix rewrites correct when the match is narrower than in the source.
-    mutating func keepMeaning() {
-        let groups = hasGroups ? meaning.groups : nil
-        if let prefix = meaning.prefix {
+    mutating func preserveCaptures() {
+        let groups = referencesGroups ? captures.groups : nil
+        if let prefix = captures.prefix {
             // The expression with the other groups comes first.
             let number = groups.map { RegexCaptureGroups.count(in: $0) + 1 } ?? 1
-            for path in [["rewrite"], ["redirect"]] { keepPrefix(prefix, at: path, asGroup: number) }
+            for path in [["rewrite"], ["redirect"]] { preservePrefixRewrite(prefix, at: path, asGroup: number) }
         }
         guard let groups else { return }
         switch match.path {
-        case .expression(groups): break
-        case .any: match.path = .expression(groups)
-        case .exact(let path): match.path = .expression("(?=(?:\(groups))$)\(Pattern.escaped(path))")
-        case .prefix(let prefix): match.path = .expression("(?=(?:\(groups))$)\(Pattern.escaped(prefix))(?:/.*)?")
-        case .expression(let other): match.path = .expression("(?=(?:\(groups))$)(?:\(other))")
+        case .regex(groups): break
+        case .any: match.path = .regex(groups)
+        case .exact(let path): match.path = .regex("(?=(?:\(groups))$)\(Pattern.escaped(path))")
+        case .prefix(let prefix): match.path = .regex("(?=(?:\(groups))$)\(Pattern.escaped(prefix))(?:/.*)?")
+        case .regex(let other): match.path = .regex("(?=(?:\(groups))$)(?:\(other))")
         }
     }
 
@@ -32,14 +32,14 @@ extension ImportedRoute {
         guard old != new else { return }
         guard old.hasSuffix("/") == new.hasSuffix("/") else {
             settings["rewrite.path"] = .text(new + "${1}")
-            return meaning.groups = Pattern.escaped(old) + "(.*)"
+            return captures.groups = Pattern.escaped(old) + "(.*)"
         }
-        settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutFinalSlash(new))
-        meaning.prefix = old
+        settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutTrailingSlash(new))
+        captures.prefix = old
     }
 
     /// Whether any of the route's templates references a capture group.
-    private var hasGroups: Bool {
+    private var referencesGroups: Bool {
         // Response rules have separate capture groups.
         var settings = settings
         settings["response_rules"] = nil
@@ -48,25 +48,25 @@ extension ImportedRoute {
         }
     }
 
-    private mutating func keepPrefix(_ old: String, at section: [String], asGroup number: Int) {
+    private mutating func preservePrefixRewrite(_ old: String, at section: [String], asGroup number: Int) {
         let isRedirect = section == ["redirect"]
         func value(_ key: String) -> Setting? { isRedirect ? target[section + [key]] : settings[section + [key]] }
         guard let new = value("path_prefix")?.text else { return }
-        let old = MatchBuilder.withoutFinalSlash(old)
+        let old = MatchBuilder.withoutTrailingSlash(old)
         func longer(_ path: String) -> String {
             let rest = path.dropFirst(old == "/" ? 0 : old.count)
-            return rest.isEmpty ? new : MatchBuilder.withoutFinalSlash(new == "/" ? "" : new) + rest
+            return rest.isEmpty ? new : MatchBuilder.withoutTrailingSlash(new == "/" ? "" : new) + rest
         }
         var (prefix, path): (String?, String?) = (nil, nil)
         switch match.path {
         case .any: prefix = new
-        case .prefix(let beginning): prefix = beginning == old ? new : longer(beginning)
+        case .prefix(let literalPrefix): prefix = literalPrefix == old ? new : longer(literalPrefix)
         case .exact(let whole): path = longer(whole)
-        case .expression(let expression):
+        case .regex(let expression):
             let start = old == "/" ? "" : Pattern.escaped(old)
             let groups = "\(start)/*(.*)"
-            match.path = .expression("(?=(?:\(groups))$)(?:\(expression))")
-            path = (new == "/" ? "" : MatchBuilder.withoutFinalSlash(new)) + "/${\(number)}"
+            match.path = .regex("(?=(?:\(groups))$)(?:\(expression))")
+            path = (new == "/" ? "" : MatchBuilder.withoutTrailingSlash(new)) + "/${\(number)}"
         }
         for (key, text) in [("path_prefix", prefix), ("path", path)] {
             let setting = text.map { Setting.text($0) }

@@ -4,19 +4,19 @@ import ApusConfiguration
 ///
 /// Other proxies accept values that Apus does not, such as unusual names and larger numbers.
 struct ImportSanitizer {
-    let surroundings: any ConfigurationEnvironment
+    let environment: any ConfigurationEnvironment
     let checkRegex: (String) -> String?
     let remarks: RemarkCollector
     /// The first input file, cited in remarks whose directive is unknown.
     let file: String
-    private static let rounds = 8
+    private static let maxPasses = 8
 
     /// Removes invalid settings and returns the remaining errors.
-    func mend(_ site: inout ImportedConfig) -> [String] {
-        for _ in 0..<Self.rounds {
+    func sanitize(_ site: inout ImportedConfig) -> [String] {
+        for _ in 0..<Self.maxPasses {
             let errors = errors(in: site)
             // Later errors of a list are handled first, so that the indices in the others stay right.
-            for error in errors.reversed() { take(error, outOf: &site) }
+            for error in errors.reversed() { removeInvalid(error, from: &site) }
             if errors.isEmpty { return [] }
             site.finish(remarks)
         }
@@ -28,7 +28,7 @@ struct ImportSanitizer {
             _ = try Configuration.load(
                 yaml: YAMLWriter.text(of: site),
                 file: "",
-                surroundings: surroundings,
+                environment: environment,
                 checkRegex: checkRegex
             )
             return []
@@ -41,26 +41,26 @@ struct ImportSanitizer {
         remarks.add(.missing, error.path, at: FilePosition(file: file, line: 1), error.message)
     }
 
-    private func take(_ error: ConfigurationError, outOf site: inout ImportedConfig) {
+    private func removeInvalid(_ error: ConfigurationError, from site: inout ImportedConfig) {
         for index in site.listeners.indices {
             let path = "listeners.\(site.listeners[index].name)"
-            guard let rest = Self.rest(of: error.path, below: path) else { continue }
+            guard let rest = Self.relativePath(of: error.path, below: path) else { continue }
             // A listener needs a unique address, so drop this one.
-            guard rest == "address" else { return take(error, rest, outOf: &site.listeners[index]) }
+            guard rest == "address" else { return removeInvalid(error, rest, from: &site.listeners[index]) }
             site.comments.append(comment(error))
             site.listeners.remove(at: index)
             return
         }
         for index in site.pools.indices {
-            guard let rest = Self.rest(of: error.path, below: "pools.\(site.pools[index].name)") else { continue }
+            guard let rest = Self.relativePath(of: error.path, below: "pools.\(site.pools[index].name)") else { continue }
             site.pools[index].comments.append(comment(error))
-            return take(rest, outOf: &site.pools[index].settings)
+            return removeInvalid(rest, from: &site.pools[index].settings)
         }
         site.comments.append(comment(error))
-        take(error.path, outOf: &site.settings)
+        removeInvalid(error.path, from: &site.settings)
     }
 
-    private func take(_ error: ConfigurationError, _ rest: String, outOf listener: inout ImportedConfig.Listener) {
+    private func removeInvalid(_ error: ConfigurationError, _ rest: String, from listener: inout ImportedConfig.Listener) {
         guard rest.hasPrefix("routes["), let end = rest.firstIndex(of: "]"),
             let index = Int(rest[rest.index(rest.startIndex, offsetBy: 7)..<end]),
             listener.routes.indices.contains(index)
@@ -72,27 +72,27 @@ struct ImportSanitizer {
                 listener.routes = listener.kind == .http ? [.status(403)] : []
             }
             let tls = listener.settings["tls"]
-            take(rest, outOf: &listener.settings)
+            removeInvalid(rest, from: &listener.settings)
             if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
-                remarks.add(.refused, error.path, at: FilePosition(file: file, line: 1), listener.closure)
-                listener.close(without: tls)
+                remarks.add(.refused, error.path, at: FilePosition(file: file, line: 1), listener.disabledMessage)
+                listener.disable(without: tls)
             }
             // A listener that loses its authentication denies all requests.
-            let isOpened = Self.guards.contains { rest.hasPrefix($0) && listener.settings[$0] == nil }
-            if isOpened { listener.routes = [.status(403)] }
+            let lostAuth = Self.authKeys.contains { rest.hasPrefix($0) && listener.settings[$0] == nil }
+            if lostAuth { listener.routes = [.status(403)] }
             return
         }
         let key = String(rest[rest.index(after: end)...].drop { $0 == "." })
-        guard listener.kind == .http else { return take(error, key, ofStreamRoute: index, &listener) }
-        if key.hasPrefix("match") { return take(error, key, ofRoute: index, &listener.routes) }
+        guard listener.kind == .http else { return removeInvalid(error, key, ofStreamRoute: index, &listener) }
+        if key.hasPrefix("match") { return removeInvalid(error, key, ofRoute: index, &listener.routes) }
         var route = listener.routes[index]
         let comment =
-            route.origin.map { remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)") }
+            route.origin.map { remarks.add(.missing, $0.directive, at: $0.position, "\(key): \(error.message)") }
             ?? self.comment(error)
         if key.isEmpty {
             // A deny route keeps denying without its condition. Any other route is dropped, because only the operator
             // knows where its requests should go.
-            guard route.refuses, !route.match.isEmpty else {
+            guard route.deniesRequests, !route.match.isEmpty else {
                 listener.routes.remove(at: index)
                 listener.comments.append(comment)
                 return
@@ -103,73 +103,73 @@ struct ImportSanitizer {
             route.settings = Settings()
         } else {
             // A route that loses its authentication denies all requests.
-            if Self.guards.contains(where: key.hasPrefix) { route.target = ImportedRoute.status(403).target }
-            take(key, outOf: &route.settings)
+            if Self.authKeys.contains(where: key.hasPrefix) { route.target = ImportedRoute.status(403).target }
+            removeInvalid(key, from: &route.settings)
         }
         route.comments.append(comment)
         listener.routes[index] = route
     }
 
     /// Removes an invalid condition from an HTTP route without letting its requests fall through.
-    private func take(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [ImportedRoute]) {
+    private func removeInvalid(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [ImportedRoute]) {
         var route = routes[index]
-        let origin = route.origin ?? .init(directive: error.path, place: FilePosition(file: file, line: 1))
-        func tell(_ kind: ImportRemark.Kind) -> String {
-            remarks.add(kind, origin.directive, at: origin.place, "\(key): \(error.message)")
+        let origin = route.origin ?? .init(directive: error.path, position: FilePosition(file: file, line: 1))
+        func report(_ kind: ImportRemark.Kind) -> String {
+            remarks.add(kind, origin.directive, at: origin.position, "\(key): \(error.message)")
         }
         let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
         if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
             // No client requests an invalid hostname, so keep the route for the other hosts.
             route.match.hosts.remove(at: host)
-            route.comments.append(tell(.missing))
-        } else if key.hasPrefix("match.host"), !route.refuses || route.target["respond.status"] == "404" {
-            _ = tell(.missing)
+            route.comments.append(report(.missing))
+        } else if key.hasPrefix("match.host"), !route.deniesRequests || route.target["respond.status"] == "404" {
+            _ = report(.missing)
             routes.remove(at: index)
             return
         } else {
             route.match.remove(key)
-            route.comments.append(tell(route.refuses && route.target["respond.status"] != "501" ? .refused : .unserved))
-            if !route.refuses { (route.target, route.settings) = (ImportedRoute.status(501).target, Settings()) }
+            route.comments.append(report(route.deniesRequests && route.target["respond.status"] != "501" ? .refused : .unserved))
+            if !route.deniesRequests { (route.target, route.settings) = (ImportedRoute.status(501).target, Settings()) }
         }
         routes[index] = route
     }
 
     /// Removes a TCP or UDP route and all later routes, which would otherwise receive its traffic.
-    private func take(
+    private func removeInvalid(
         _ error: ConfigurationError,
         _ key: String,
         ofStreamRoute index: Int,
         _ listener: inout ImportedConfig.Listener
     ) {
-        let origin = listener.routes[index].origin ?? .init(directive: error.path, place: FilePosition(file: file, line: 1))
+        let origin = listener.routes[index].origin ?? .init(directive: error.path, position: FilePosition(file: file, line: 1))
         let problem = "\(key): \(error.message)"
         let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
         let names = listener.routes[index].match.serverNames
         if let name, names.count > 1, names.indices.contains(name) {
             // No client requests an invalid hostname, so keep the route for the other hosts.
             listener.routes[index].match.serverNames.remove(at: name)
-            listener.routes[index].comments.append(remarks.add(.missing, origin.directive, at: origin.place, problem))
+            listener.routes[index].comments.append(remarks.add(.missing, origin.directive, at: origin.position, problem))
         } else if key.hasPrefix("match.sni") {
             listener.routes.remove(at: index)
-            listener.comments.append(remarks.add(.missing, origin.directive, at: origin.place, problem))
+            listener.comments.append(remarks.add(.missing, origin.directive, at: origin.position, problem))
         } else {
             listener.routes.removeSubrange(index...)
             let advice = "\(problem); the later routes of this listener are also omitted"
-            listener.comments.append(remarks.add(.unserved, origin.directive, at: origin.place, advice))
+            listener.comments.append(remarks.add(.unserved, origin.directive, at: origin.position, advice))
         }
     }
 
     /// The keys that configure authentication.
-    static let guards = ["basic_auth", "forward_auth", "jwt"]
+    static let authKeys = ["basic_auth", "forward_auth", "jwt"]
 
-    private static func rest(of path: String, below start: String) -> String? {
+    private static func relativePath(of path: String, below start: String) -> String? {
         guard path.hasPrefix(start) else { return nil }
         let rest = path.dropFirst(start.count)
         return rest.isEmpty ? "" : rest.first == "." ? String(rest.dropFirst()) : nil
     }
 
     /// Removes the value at a path; if there is none, the nearest one that contains the path.
-    private func take(_ path: String, outOf settings: inout Settings) {
+    private func removeInvalid(_ path: String, from settings: inout Settings) {
         var keys = path.split(separator: ".").map(String.init)
         while let last = keys.last {
             let name = String(last.prefix { $0 != "[" })

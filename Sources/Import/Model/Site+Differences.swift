@@ -2,14 +2,14 @@ import ApusConfiguration
 
 extension ImportedConfig {
     /// Adds comments on how Apus treats headers and paths differently, where that affects the imported routes.
-    mutating func tellCommonDifferences() {
+    mutating func noteCommonDifferences() {
         let listeners = self.listeners.filter { $0.kind == .http }
         let routes = listeners.flatMap(\.routes)
         let all = listeners.map(\.settings) + routes.map(\.settings)
         func has(_ key: String) -> Bool { all.contains { $0[key] != nil } }
-        let isForwarding = routes.contains(where: \.isForwarded)
-        let fields = all.flatMap { [$0["request_headers"], $0["response_headers"], $0["response_rules"]] }
-        let mayBeEmpty = fields.flatMap { $0?.texts ?? [] }.contains {
+        let isForwarding = routes.contains(where: \.isProxied)
+        let headers = all.flatMap { [$0["request_headers"], $0["response_headers"], $0["response_rules"]] }
+        let mayBeEmpty = headers.flatMap { $0?.texts ?? [] }.contains {
             $0.contains(#/^\$\{(header|cookie|query|map)[:}]/#)
         }
         let differences: [(Bool, String)] = [
@@ -59,7 +59,7 @@ extension ImportedConfig {
     }
 
     /// Adds comments on how matching differs from a proxy that compares full `Host` headers and plain string prefixes.
-    mutating func tellDifferences(of program: String) {
+    mutating func noteMatchDifferences(of program: String) {
         let listeners = self.listeners.filter { $0.kind == .http }
         let prefixes = listeners.flatMap(\.routes).compactMap { route in
             if case .prefix(let path) = route.match.path, path != "/" { path } else { nil }

@@ -5,7 +5,7 @@ import ApusConfiguration
 extension ImportedConfig {
     /// Resolves relative server ports, creating one pool per listening port.
     mutating func resolvePorts() {
-        for index in pools.indices where pools[index].asksClientsPort {
+        for index in pools.indices where pools[index].usesListenPort {
             let pool = pools[index]
             var names: [Int: String] = [:]
             for listener in listeners.indices {
@@ -14,13 +14,13 @@ extension ImportedConfig {
                 where listeners[listener].routes[route].pools.contains(pool.name) {
                     if names[port] == nil {
                         let isFirst = names.isEmpty
-                        let name = isFirst ? pool.name : NameSanitizer.free("\(pool.name)-\(port)", taken: pools.map(\.name))
+                        let name = isFirst ? pool.name : NameSanitizer.unique("\(pool.name)-\(port)", taken: pools.map(\.name))
                         names[port] = name
                         if !isFirst {
                             pools.append(Pool(name: name, settings: pool.withPort(port), comments: pool.comments))
                         }
                     }
-                    listeners[listener].routes[route].rename(pool.name, names[port] ?? pool.name)
+                    listeners[listener].routes[route].replacePool(pool.name, names[port] ?? pool.name)
                 }
             }
             let first = names.first { $0.value == pool.name }?.key ?? 80
@@ -35,8 +35,8 @@ extension ImportedConfig.Listener {
 }
 
 extension ImportedConfig.Pool {
-    fileprivate var asksClientsPort: Bool {
-        Setting.mapping(settings).texts.contains { $0.contains(HAProxyServer.clientsPort) }
+    fileprivate var usesListenPort: Bool {
+        Setting.mapping(settings).texts.contains { $0.contains(HAProxyServer.portOffsetMarker) }
     }
 
     /// The settings with relative ports resolved against `port`.
@@ -44,7 +44,7 @@ extension ImportedConfig.Pool {
         func changed(_ setting: Setting) -> Setting {
             switch setting {
             case .text(let text):
-                guard let mark = text.firstRange(of: HAProxyServer.clientsPort),
+                guard let mark = text.firstRange(of: HAProxyServer.portOffsetMarker),
                     let offset = Int(text[mark.upperBound...])
                 else { return setting }
                 return .text("\(text[..<mark.lowerBound]):\(min(max(port + offset, 1), 65_535))")
@@ -60,7 +60,7 @@ extension ImportedConfig.Pool {
 }
 
 extension ImportedRoute {
-    fileprivate mutating func rename(_ old: String, _ new: String) {
+    fileprivate mutating func replacePool(_ old: String, _ new: String) {
         if target["pool"]?.text == old { target["pool"] = .text(new) }
         guard case .list(let shares)? = target["pools"] else { return }
         target["pools"] = .list(

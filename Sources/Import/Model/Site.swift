@@ -13,7 +13,7 @@ struct ImportedConfig {
     /// Whether the source defines listeners, even if none could be imported.
     var hasListeners = false
     /// Whether the source passed X-Forwarded-* headers to backends unchanged.
-    var listensToFronts = false
+    var passesForwardedHeaders = false
     /// Whether backend responses could trigger internal redirects in the source.
     var hasInternalRedirects = false
     /// The source product's defaults that were made explicit because Apus has different ones.
@@ -26,7 +26,7 @@ struct ImportedConfig {
         var kind = Kind.http
         var address: String
         /// Whether the source accepted IPv4 clients on an address such as `[::]:80`, as Apus does.
-        var takesIPv4 = true
+        var acceptsIPv4 = true
         /// All settings except the address, protocol and routes.
         var settings = Settings()
         /// The routes.
@@ -60,7 +60,7 @@ struct ImportedConfig {
     }
 
     /// Adds a comment that lists the defaults that were made explicit.
-    mutating func tellDefaults(of program: String) {
+    mutating func noteDefaults(of program: String) {
         guard !defaults.isEmpty else { return }
         let all = YAMLWriter.flow(.mapping(defaults)).dropFirst().dropLast()
         comments.append("Set to match \(program)'s defaults; remove if not needed: \(all)")
@@ -84,9 +84,9 @@ enum NameSanitizer {
     }
 
     /// The name, with a numeric suffix if it is already taken.
-    static func free(_ wanted: String, taken: some Sequence<String>) -> String {
+    static func unique(_ preferred: String, taken: some Sequence<String>) -> String {
         let taken = Set(taken)
-        let name = name(wanted)
+        let name = name(preferred)
         guard taken.contains(name) else { return name }
         return (2...).lazy.map { "\(name.prefix(60))-\($0)" }.first { !taken.contains($0) } ?? name
     }

@@ -12,12 +12,12 @@ struct ImportedRoute: Equatable {
     /// The source directive.
     var origin: Origin?
     /// The parts of the original path that templates and rewrites reference.
-    var meaning = PathCaptures()
+    var captures = PathCaptures()
 
     /// A directive and its source position.
     struct Origin: Equatable {
         var directive: String
-        var place: FilePosition
+        var position: FilePosition
     }
 
     static func pool(_ name: String) -> Self {
@@ -43,10 +43,10 @@ struct ImportedRoute: Equatable {
     }
 
     /// Whether the route responds with a status of 400 or above.
-    var refuses: Bool { (target["respond.status"]?.text).flatMap(Int.init).map { $0 >= 400 } ?? false }
+    var deniesRequests: Bool { (target["respond.status"]?.text).flatMap(Int.init).map { $0 >= 400 } ?? false }
 
     /// Whether matching requests go to a backend.
-    var isForwarded: Bool {
+    var isProxied: Bool {
         target["redirect"] == nil && target["respond"] == nil && (target["files"] == nil || target["pool"] != nil)
     }
 }

@@ -18,7 +18,7 @@ enum NginxCondition {
     static func expression(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression {
         let words = words(of: directive) ?? []
         switch words.count {
-        case 1: return .not(either(words[0], in: scope) { value($0, isOneOf: ["", "0"], in: scope) })
+        case 1: return .not(forPossibleValues(words[0], in: scope) { value($0, isOneOf: ["", "0"], in: scope) })
         case 2 where words[0].hasPrefix("$"): return comparison(words[0], words[1], "", in: scope)
         case 3: return comparison(words[0], words[1], words[2], in: scope)
         default: return .unknown(directive.text)
@@ -32,17 +32,17 @@ enum NginxCondition {
             words[2].contains("("),
             let key = NginxTemplate(scope: scope).template(words[0])
         else { return nil }
-        let pattern = Pattern(kind: .expression, text: words[2], ignoresCase: words[1] == "~*")
-        if key == "${path}" { return (.path(pattern.expression), key) }
+        let pattern = Pattern(kind: .regexSearch, text: words[2], ignoresCase: words[1] == "~*")
+        if key == "${path}" { return (.path(pattern.regex), key) }
         return (.text(key, (pattern.ignoresCase ? "(?i)" : "") + words[2]), key)
     }
 
     private static func comparison(_ source: String, _ sign: String, _ wanted: String, in scope: NginxScope)
         -> ConditionExpression
     {
-        guard let wanted = scope.certain(wanted), sign.count <= 3 else { return .unknown(source) }
+        guard let wanted = scope.singleValue(wanted), sign.count <= 3 else { return .unknown(source) }
         if sign.hasPrefix("!") { return .not(comparison(source, String(sign.dropFirst()), wanted, in: scope)) }
-        return either(source, in: scope) { text in
+        return forPossibleValues(source, in: scope) { text in
             switch sign {
             case "=" where wanted.isEmpty: value(text, isOneOf: [""], in: scope)
             case "=": value(text, isOneOf: [wanted], in: scope)
@@ -53,9 +53,9 @@ enum NginxCondition {
     }
 
     /// Applies a predicate to each value that a string with variables can expand to.
-    private static func either(_ source: String, in scope: NginxScope, _ holds: (String) -> ConditionExpression) -> ConditionExpression {
-        let values = scope.possible(source)
-        return values.count == 1 ? holds(values[0].text) : NginxVariable.folded(values, holds)
+    private static func forPossibleValues(_ source: String, in scope: NginxScope, _ predicate: (String) -> ConditionExpression) -> ConditionExpression {
+        let values = scope.possibleValues(source)
+        return values.count == 1 ? predicate(values[0].text) : NginxVariable.folded(values, predicate)
     }
 
     /// A condition that a string, which may contain variables, equals one of the values.

@@ -5,21 +5,21 @@ struct NginxDirective: Hashable {
     var arguments: [String] = []
     /// The directives between its braces; nil for one that ends with a semicolon.
     var block: [NginxDirective]?
-    var place: FilePosition
+    var position: FilePosition
 
     /// The first argument, or an empty string.
     var argument: String { arguments.first ?? "" }
     /// The directive in one line.
     var text: String { ([name] + arguments).joined(separator: " ") }
     /// All directives in the block, recursively.
-    var flat: [Self] { (block ?? []).flatMap { [$0] + $0.flat } }
+    var descendants: [Self] { (block ?? []).flatMap { [$0] + $0.descendants } }
     /// Whether the directive sends a redirect.
     var isRedirect: Bool {
         name == "return" && argument.hasPrefix("3")
             || name == "rewrite" && ["permanent", "redirect"].contains(arguments.last)
     }
     /// The directive as the origin of a route.
-    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, place: place) }
+    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, position: position) }
 }
 
 /// Parses nginx's syntax.
@@ -36,7 +36,7 @@ struct NginxParser {
 
     static func directives(of text: String, file: String) throws(Importer.Failure) -> [NginxDirective] {
         var parser = Self(text: Array(text.unicodeScalars), file: file)
-        return try parser.block(isWhole: true)
+        return try parser.block(isTopLevel: true)
     }
 
     private init(text: [Unicode.Scalar], file: String) {
@@ -48,7 +48,7 @@ struct NginxParser {
         Importer.Failure(lines: ["\(file):\(line): error: \(message)"])
     }
 
-    private mutating func block(isWhole: Bool) throws(Importer.Failure) -> [NginxDirective] {
+    private mutating func block(isTopLevel: Bool) throws(Importer.Failure) -> [NginxDirective] {
         var directives: [NginxDirective] = []
         var words: [String] = []
         let start = line
@@ -61,31 +61,31 @@ struct NginxParser {
                 continue
             case .close:
                 guard words.isEmpty else { throw failure("missing semicolon after \(words[0]), before }", line: begin) }
-                guard !isWhole else { throw failure("unexpected }", line: line) }
+                guard !isTopLevel else { throw failure("unexpected }", line: line) }
                 return directives
             case .semicolon where words.isEmpty: continue
             case .open where words.isEmpty: throw failure("unexpected { without a directive name", line: line)
             case .semicolon, .open: break
             }
-            var directive = NginxDirective(name: words[0], place: FilePosition(file: file, line: begin))
+            var directive = NginxDirective(name: words[0], position: FilePosition(file: file, line: begin))
             directive.arguments = Array(words.dropFirst())
             if token == .open {
                 if words[0].hasSuffix("_by_lua_block") {
-                    passOverCode()
+                    skipLuaBlock()
                 } else {
-                    directive.block = try block(isWhole: false)
+                    directive.block = try block(isTopLevel: false)
                 }
             }
             directives.append(directive)
             words = []
         }
-        guard isWhole else { throw failure("unclosed {", line: start) }
+        guard isTopLevel else { throw failure("unclosed {", line: start) }
         guard words.isEmpty else { throw failure("missing semicolon after \(words[0])", line: begin) }
         return directives
     }
 
     /// Skips a block that has Lua code and no directives.
-    private mutating func passOverCode() {
+    private mutating func skipLuaBlock() {
         var depth = 1
         var quote: Unicode.Scalar?
         while index < text.count, depth > 0 {
@@ -113,17 +113,17 @@ struct NginxParser {
                 index += 1
             case " ", "\t", "\r", "\u{FEFF}", "\u{A0}": index += 1
             case "#": while index < text.count, text[index] != "\n" { index += 1 }
-            case ";": return sign(.semicolon)
-            case "{": return sign(.open)
-            case "}": return sign(.close)
+            case ";": return consume(.semicolon)
+            case "{": return consume(.open)
+            case "}": return consume(.close)
             case "\"", "'": return .word(quoted())
-            default: return .word(plain())
+            default: return .word(unquoted())
             }
         }
         return nil
     }
 
-    private mutating func sign(_ token: Token) -> Token {
+    private mutating func consume(_ token: Token) -> Token {
         index += 1
         return token
     }
@@ -132,17 +132,17 @@ struct NginxParser {
         let quote = text[index]
         index += 1
         var word = String.UnicodeScalarView()
-        while index < text.count, text[index] != quote { take(into: &word) }
+        while index < text.count, text[index] != quote { appendCharacter(into: &word) }
         index += 1
         return String(word)
     }
 
-    private mutating func plain() -> String {
+    private mutating func unquoted() -> String {
         var word = String.UnicodeScalarView()
         while index < text.count, !" \t\r\n;".unicodeScalars.contains(text[index]) {
             // In a variable such as ${name} braces belong to the word.
             if text[index] == "{", word.last != "$" { break }
-            take(into: &word)
+            appendCharacter(into: &word)
         }
         return String(word)
     }
@@ -150,13 +150,13 @@ struct NginxParser {
     /// Appends the next character to a word, resolving escapes.
     ///
     /// Regex backslashes are preserved.
-    private mutating func take(into word: inout String.UnicodeScalarView) {
+    private mutating func appendCharacter(into word: inout String.UnicodeScalarView) {
         if text[index] == "\\", index + 1 < text.count {
             let next = text[index + 1]
-            let meant: [Unicode.Scalar: Unicode.Scalar] = [
+            let escapes: [Unicode.Scalar: Unicode.Scalar] = [
                 "\"": "\"", "'": "'", "\\": "\\", "t": "\t", "r": "\r", "n": "\n",
             ]
-            if let scalar = meant[next] { word.append(scalar) } else { word.append(contentsOf: ["\\", next]) }
+            if let scalar = escapes[next] { word.append(scalar) } else { word.append(contentsOf: ["\\", next]) }
             if next == "\n" { line += 1 }
             index += 2
             return

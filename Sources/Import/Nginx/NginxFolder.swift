@@ -19,7 +19,7 @@ struct NginxDocumentRoot {
     /// The paths for `files.try`.
     ///
     /// Empty for the defaults.
-    private(set) var places: [String] = []
+    private(set) var tryPaths: [String] = []
     /// Comments that are written above the route.
     var comments: [String] = []
 
@@ -39,21 +39,21 @@ struct NginxDocumentRoot {
         // A nested location inherits the enclosing location's directory and aliased prefix.
         let owner = scope.levels.joined().last { $0.name == "location" && $0.block == level }.map { NginxLocation($0) }
         guard text.hasPrefix("/") else { return nil }
-        var folder = text
+        var directory = text
         switch (isAlias, owner?.kind) {
         case (false, _) where !text.contains("$"): break
-        case (true, .first), (true, .prefix):
+        case (true, .priorityPrefix), (true, .prefix):
             guard !text.contains("$") else { return nil }
             prefix = owner?.text
-        case (false, _), (true, .exact), (true, .expression):
+        case (false, _), (true, .exact), (true, .regex):
             // Split after the last constant directory; the rest depends on the request.
             guard let slash = text.prefix(while: { $0 != "$" }).lastIndex(of: "/"),
                 let rest = NginxTemplate(scope: scope).template(String(text[slash...]))
             else { return nil }
-            (folder, file) = (String(text[..<slash]), isAlias ? rest : MatchBuilder.withoutFinalSlash(rest) + "${path}")
+            (directory, file) = (String(text[..<slash]), isAlias ? rest : MatchBuilder.withoutTrailingSlash(rest) + "${path}")
         default: return nil
         }
-        self.path = MatchBuilder.withoutFinalSlash(folder)
+        self.path = MatchBuilder.withoutTrailingSlash(directory)
         let pages = scope.last("index")?.arguments ?? ["index.html"]
         index = pages.filter { !$0.contains("$") && !$0.hasPrefix("/") }
         guard !path.isEmpty, path != "/" else { return nil }
@@ -63,24 +63,24 @@ struct NginxDocumentRoot {
     var changesPath: Bool { prefix != nil || file != nil }
 
     /// Whether directory requests get an index or fallback page.
-    var looksInFolders: Bool {
-        places.isEmpty
-            || places.contains { place in
-                place.contains(Route.Files.path + "/") || !place.contains(Route.Files.path)
+    var servesDirectoryRequests: Bool {
+        tryPaths.isEmpty
+            || tryPaths.contains { tryPath in
+                tryPath.contains(Route.Files.pathVariable + "/") || !tryPath.contains(Route.Files.pathVariable)
             }
     }
 
     /// Sets the `try_files` paths, in which `$uri` is the request path.
-    mutating func `try`(_ places: [String]) {
-        self.places = places.map { $0.replacing("$uri", with: Route.Files.path) }
-        if self.places == Route.Files.usualPlaces { self.places = [] }
+    mutating func `try`(_ tryPaths: [String]) {
+        self.tryPaths = tryPaths.map { $0.replacing("$uri", with: Route.Files.pathVariable) }
+        if self.tryPaths == Route.Files.defaultTryPaths { self.tryPaths = [] }
     }
 
     /// The keys of `files`.
     var settings: Settings {
         var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
         if !index.isEmpty, index != ["index.html"] { settings["index"] = .list(index.map { .text($0) }) }
-        if !places.isEmpty { settings["try"] = .list(places.map { .text($0) }) }
+        if !tryPaths.isEmpty { settings["try"] = .list(tryPaths.map { .text($0) }) }
         if isPrecompressed { settings["precompressed"] = "true" }
         if !types.isEmpty { settings["types"] = .mapping(types) }
         return settings
@@ -90,7 +90,7 @@ struct NginxDocumentRoot {
     func replacePath(of route: inout ImportedRoute) {
         if let prefix {
             route.settings["rewrite.path_prefix"] = "/"
-            route.meaning.prefix = prefix
+            route.captures.prefix = prefix
         }
         if let file { route.settings["rewrite.path"] = .text(file) }
     }

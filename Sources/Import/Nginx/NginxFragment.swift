@@ -10,7 +10,7 @@ package enum NginxFragment {
         /// The keys of `response_headers`.
         package var responseHeaders = Settings()
         /// The names of the directives that were not translated.
-        package var lost: [String] = []
+        package var unsupportedDirectives: [String] = []
         /// Whether an unsupported directive may deny clients, or withhold client input from the backend.
         package var restrictsAccess = false
     }
@@ -18,7 +18,7 @@ package enum NginxFragment {
     /// The maximum bytes and blocks in a snippet, which bound the work for malicious input.
     private static let limits = (bytes: 16_384, blocks: 64)
     /// Name prefixes of directives that affect access control.
-    private static let guards = [
+    private static let accessControlPrefixes = [
         "allow", "deny", "auth_", "satisfy", "return", "internal", "limit_", "valid_referers", "ssl_verify",
         "ssl_client", "modsecurity", "secure_link", "include", "proxy_set_header", "grpc_set_header", "proxy_pass",
         "more_clear_input", "more_set_input", "location",
@@ -31,20 +31,20 @@ package enum NginxFragment {
     /// `hasGroups`: Whether `$1` refers to a capture group of the path regex.
     package static func template(_ text: String, hasGroups: Bool = false) -> String? {
         var translator = NginxTemplate(scope: NginxScope(levels: []))
-        translator.hasOwnGroups = hasGroups
-        return plain(text).flatMap { translator.template($0) }.flatMap { $0.contains("${map:") ? nil : $0 }
+        translator.hasLocalCaptures = hasGroups
+        return normalized(text).flatMap { translator.template($0) }.flatMap { $0.contains("${map:") ? nil : $0 }
     }
 
     /// Converts a string with nginx variables to a hash key.
     package static func key(_ text: String) -> String? {
-        plain(text).flatMap(NginxTemplate(scope: NginxScope(levels: [])).key).flatMap { $0.contains("${map:") ? nil : $0 }
+        normalized(text).flatMap(NginxTemplate(scope: NginxScope(levels: [])).key).flatMap { $0.contains("${map:") ? nil : $0 }
     }
 
     /// The route action for `return STATUS TARGET`, or nil if a variable is unsupported.
     package static func redirect(to target: String, status: Int, hasGroups: Bool) -> Settings? {
         var translator = NginxTemplate(scope: NginxScope(levels: []))
-        translator.hasOwnGroups = hasGroups
-        return plain(target).flatMap { translator.redirect(to: $0, status: status, keepsQuery: false) }?.target
+        translator.hasLocalCaptures = hasGroups
+        return normalized(target).flatMap { translator.redirect(to: $0, status: status, keepsQuery: false) }?.target
     }
 
     /// Parses a size such as `8m` into bytes.
@@ -59,9 +59,9 @@ package enum NginxFragment {
         else { return nil }
         var snippet = Snippet()
         for directive in directives where !snippet.apply(directive) {
-            if !snippet.lost.contains(directive.name) { snippet.lost.append(directive.name) }
-            for inner in [directive] + directive.flat
-            where guards.contains(where: inner.name.hasPrefix) || inner.name.contains("_by_lua") {
+            if !snippet.unsupportedDirectives.contains(directive.name) { snippet.unsupportedDirectives.append(directive.name) }
+            for inner in [directive] + directive.descendants
+            where accessControlPrefixes.contains(where: inner.name.hasPrefix) || inner.name.contains("_by_lua") {
                 snippet.restrictsAccess = true
             }
         }
@@ -71,7 +71,7 @@ package enum NginxFragment {
     /// Replaces ingress-nginx variables with standard nginx ones.
     ///
     /// Returns nil if the string contains an Apus variable.
-    private static func plain(_ text: String) -> String? {
+    private static func normalized(_ text: String) -> String? {
         guard text.utf8.count <= limits.bytes else { return nil }
         guard text.contains("$") else { return text }
         guard !text.replacing(#/\$\{\w+\}/#, with: " ").contains("${") else { return nil }

@@ -4,21 +4,21 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// The steps that deny unauthorized clients.
-    func access(in scope: NginxScope) -> [RoutingStep] {
+    func denySteps(in scope: NginxScope) -> [RoutingStep] {
         var steps: [RoutingStep] = []
-        let isRefused = ConditionExpression.not(isAllowed(in: scope)).resolved(ConditionExpression.ListenerInfo())
-        if isRefused != .constant(false), !isEitherEnough(in: scope) {
+        let isDenied = ConditionExpression.not(isAllowed(in: scope)).resolved(ConditionExpression.ListenerInfo())
+        if isDenied != .constant(false), !satisfiesAny(in: scope) {
             var route = ImportedRoute.status(403)
             route.origin = rules(in: scope).last { $0.name == "deny" }?.origin
             route.settings = responseHeaders(in: scope, status: 403)
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
-            steps.append(.route(isRefused, route))
+            steps.append(.route(isDenied, route))
         }
         // With `satisfy any`, other addresses are denied if no supported authentication remains.
-        let mayAddressDo = scope.last("satisfy")?.argument == "any" && !steps.isEmpty
-        if let guardian = guardian(in: scope, mayAddressDo: mayAddressDo) {
+        let addressSuffices = scope.last("satisfy")?.argument == "any" && !steps.isEmpty
+        if let restriction = unsupportedRestriction(in: scope, addressSuffices: addressSuffices) {
             var route = ImportedRoute.status(403)
-            route.origin = guardian.origin
+            route.origin = restriction.origin
             steps.append(.route(.constant(true), route))
         }
         return steps + (scope.limit.map { methods($0, in: scope) } ?? [])
@@ -40,20 +40,20 @@ extension NginxImporter {
     }
 
     /// An unsupported directive in effect that restricts access by something other than the client IP.
-    private func guardian(in scope: NginxScope, mayAddressDo: Bool) -> NginxDirective? {
-        if case .unusable(let directive, let advice)? = proof(in: scope) {
-            if mayAddressDo {
+    private func unsupportedRestriction(in scope: NginxScope, addressSuffices: Bool) -> NginxDirective? {
+        if case .unusable(let directive, let advice)? = authentication(in: scope) {
+            if addressSuffices {
                 let advice = "clients from other addresses are denied: \(advice)"
-                remarks.add(.changed, directive.text, at: directive.place, advice)
+                remarks.add(.changed, directive.text, at: directive.position, advice)
                 return nil
             }
-            remarks.add(.refused, directive.text, at: directive.place, advice)
+            remarks.add(.refused, directive.text, at: directive.position, advice)
             return directive
         }
         let names = Set(scope.levels.joined().map(\.name))
         return names.sorted().lazy.compactMap { name -> NginxDirective? in
             guard let last = scope.last(name), last.argument != "off",
-                case .refused? = NginxDirectiveTable.rule(for: name)?.chosen(for: last.arguments)
+                case .refused? = NginxDirectiveTable.rule(for: name)?.resolved(for: last.arguments)
             else { return nil }
             return last
         }.first
@@ -63,7 +63,7 @@ extension NginxImporter {
     private func methods(_ limit: NginxDirective, in scope: NginxScope) -> [RoutingStep] {
         let others = ConditionExpression.not(limit.methods)
         let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
-        return access(in: NginxScope(levels: [rules])).map { step in
+        return denySteps(in: NginxScope(levels: [rules])).map { step in
             guard case .route(let when, var route) = step else { return step }
             route.settings = responseHeaders(in: scope, status: 403)
             return .route(.all([others, when]), route)
@@ -74,7 +74,7 @@ extension NginxImporter {
         switch network {
         case "all": .constant(true)
         case "unix:": .condition(.client, [.exact("unix")])
-        default: .condition(.client, [.exact(CIDRNotation.written(network))])
+        default: .condition(.client, [.exact(CIDRNotation.normalized(network))])
         }
     }
 }
@@ -89,12 +89,12 @@ extension NginxDirective {
 /// Helpers for networks in CIDR notation.
 enum CIDRNotation {
     /// The length of a network's prefix.
-    static func length(_ text: String) -> Int {
+    static func prefixLength(_ text: String) -> Int {
         text.split(separator: "/").dropFirst().first.flatMap { Int($0) } ?? (text.contains(":") ? 128 : 32)
     }
 
     /// The network with its host bits cleared.
-    static func written(_ text: String) -> String {
+    static func normalized(_ text: String) -> String {
         let parts = text.split(separator: "/")
         let bytes = parts[0].split(separator: ".").compactMap { UInt32($0) }
         guard parts.count == 2, bytes.count == 4, let length = UInt32(parts[1]), length <= 32 else { return text }

@@ -6,10 +6,10 @@ extension NginxImporter {
     /// A route's response settings.
     ///
     /// `rewritesHost`: Whether the backend receives a different Host than the client sent.
-    func answers(in scope: NginxScope, seesHost: Bool) -> Settings {
+    func responseSettings(in scope: NginxScope, rewritesHost: Bool) -> Settings {
         var settings = errorPages(in: scope)
         settings["compression"] = compression(in: scope)
-        settings["rewrite_back"] = rewriteBack(in: scope, seesHost: seesHost)
+        settings["rewrite_back"] = rewriteBack(in: scope, rewritesHost: rewritesHost)
         return settings
     }
 
@@ -23,7 +23,7 @@ extension NginxImporter {
         let usual: Set = [500, 502, 503, 504]
         var settings = Settings()
         var statuses: [Int] = []
-        for directive in scope.all("error_page") where !(isForFiles && directive.isForMissingFiles) {
+        for directive in scope.all("error_page") where !(isForFiles && directive.isNotFoundFallback) {
             // With `auth_request`, the 401 page becomes the login URL.
             if directive.arguments.dropLast().contains("401"), scope.isOn("auth_request") { continue }
             let codes = directive.arguments.dropLast().compactMap(Int.init)
@@ -31,7 +31,7 @@ extension NginxImporter {
                 let path = pageFile(directive.arguments.last ?? "", in: scope)
             else {
                 let advice = "set error_pages to files that end in .html, .json or .txt"
-                remarks.add(.missing, directive.text, at: directive.place, advice)
+                remarks.add(.missing, directive.text, at: directive.position, advice)
                 continue
             }
             statuses += codes
@@ -62,7 +62,7 @@ extension NginxImporter {
         }
         // Fall back to the default root of Debian's nginx.
         let root = scope.entering(block).last("root")?.argument ?? "/usr/share/nginx/html"
-        return root.hasPrefix("/") && !root.contains("$") ? MatchBuilder.withoutFinalSlash(root) + page : nil
+        return root.hasPrefix("/") && !root.contains("$") ? MatchBuilder.withoutTrailingSlash(root) + page : nil
     }
 
     // MARK: Compression
@@ -80,7 +80,7 @@ extension NginxImporter {
             settings["types"] = .list((["text/html"] + types.filter { $0 != "text/html" }).map { .text($0) })
         }
         if let size = scope.last("gzip_min_length").flatMap({ UnitConverter.size($0.argument) }), size != 1_024 {
-            settings["min_size"] = .text(UnitConverter.written(bytes: size))
+            settings["min_size"] = .text(UnitConverter.formatted(bytes: size))
         }
         if let level = scope.last("gzip_comp_level")?.argument, level != "1" { settings["level"] = .text(level) }
         return settings.isEmpty ? "true" : .mapping(settings)
@@ -88,7 +88,7 @@ extension NginxImporter {
 
     // MARK: After a rewrite
 
-    private func rewriteBack(in scope: NginxScope, seesHost: Bool) -> Setting? {
+    private func rewriteBack(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
         var settings = Settings()
         let keys = [
             ("proxy_redirect", "locations"), ("proxy_cookie_path", "cookie_paths"),
@@ -98,14 +98,14 @@ extension NginxImporter {
             for directive in scope.all(name) where directive.arguments != ["default"] {
                 let words = directive.arguments
                 if words == ["off"] {
-                    if key == "locations", seesHost { return "false" }
+                    if key == "locations", rewritesHost { return "false" }
                     continue
                 }
                 guard words.count == 2, !words[0].hasPrefix("~"), !words[0].isEmpty,
                     !words.contains(where: { $0.contains { "$; ".contains($0) } })
                 else {
                     let advice = "set rewrite_back.\(key) to literal values"
-                    remarks.add(.missing, directive.text, at: directive.place, advice)
+                    remarks.add(.missing, directive.text, at: directive.position, advice)
                     continue
                 }
                 settings[[key, words[0]]] = .text(words[1])

@@ -6,58 +6,58 @@ import Base
 extension NginxImporter {
     /// The steps that deny unauthorized clients and send the rest to the content handler.
     func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
-        let steps = asking(open(block, in: scope, location: location), in: scope)
+        let steps = requiringAuth(unauthenticatedContent(block, in: scope, location: location), in: scope)
         // Other methods may need a password, or have a backend of their own.
         guard let limit = scope.limit, let own = limit.block,
-            Self.serves(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
+            Self.hasHandler(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
         else { return steps }
-        let others = content(of: Self.serves(own) ? own : block, in: scope.entering(own), location: location)
+        let others = content(of: Self.hasHandler(own) ? own : block, in: scope.entering(own), location: location)
         return [.group(limit.methods, steps), .group(.constant(true), others)]
     }
 
     /// The content steps without authentication.
-    private func open(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
-        let steps = access(in: scope)
-        if case .route(.constant(true), let route)? = steps.last, route.refuses { return steps }
+    private func unauthenticatedContent(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
+        let steps = denySteps(in: scope)
+        if case .route(.constant(true), let route)? = steps.last, route.deniesRequests { return steps }
         let handlers = block.filter { Self.handlers.contains($0.name) && $0.argument != "off" }
         let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
         // Next to `proxy_pass`, `try_files` proxies only requests for existing files.
-        let isTried = scope.tried != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
-        if isTried, let tried = scope.tried, turns >= Self.turnMax || next(after: tried, in: scope) == nil {
+        let hasTryFiles = scope.tryFiles != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
+        if hasTryFiles, let tried = scope.tryFiles, redirectDepth >= Self.maxRedirectDepth || fallbackLocation(after: tried, in: scope) == nil {
             let advice = "nginx proxied only requests for existing files: add a route with pool to proxy all"
-            let comment = remarks.add(.unserved, tried.text, at: tried.place, advice)
+            let comment = remarks.add(.unserved, tried.text, at: tried.position, advice)
             return steps + [.route(.constant(true), .unserved(comment))]
         }
-        if let directive = handler, !isTried {
+        if let directive = handler, !hasTryFiles {
             switch directive.name {
             case "proxy_pass", "grpc_pass": return steps + proxied(directive, in: scope, location: location)
             case "stub_status", "api", "status":
                 let advice = "use apus top or GET /metrics on the admin API"
-                let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
+                let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
                 return steps + [.route(.constant(true), .unserved(comment))]
             default: return steps + [unserved(directive)]
             }
         }
-        if let tried = scope.tried, turns < Self.turnMax, let next = next(after: tried, in: scope) {
-            turns += 1
-            defer { turns -= 1 }
+        if let tried = scope.tryFiles, redirectDepth < Self.maxRedirectDepth, let next = fallbackLocation(after: tried, in: scope) {
+            redirectDepth += 1
+            defer { redirectDepth -= 1 }
             let serving = next.directive.block ?? []
             // A named location inherits from the server, not from the location that refers to it.
             var inner = scope.server.entering(serving)
-            let comments = account(serving)
-            let rewriting = rewriting(serving, in: &inner, location: next)
+            let comments = reportDirectives(serving)
+            let rewriting = rewritePhase(serving, in: &inner, location: next)
             var rest = rewriting.isOver ? [] : content(of: serving, in: inner, location: location)
             // The server's access rules were already applied, unless this location overrides them.
             let hasRules = scope.levels.dropFirst(2).joined().contains { ["allow", "deny"].contains($0.name) }
-            if !hasRules, rest.count > 1 { rest.removeFirst(min(access(in: scope.server).count, rest.count - 1)) }
+            if !hasRules, rest.count > 1 { rest.removeFirst(min(denySteps(in: scope.server).count, rest.count - 1)) }
             let all = Self.commented(rewriting.steps + rest, comments)
             // A common idiom names a nonexistent file, so that every request reaches the fallback.
             if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
-            if !isTried, let files = files(in: scope, location: location, next: all) { return steps + files }
+            if !hasTryFiles, let files = files(in: scope, location: location, next: all) { return steps + files }
             remarks.add(
                 .changed,
                 tried.text,
-                at: tried.place,
+                at: tried.position,
                 "files are not checked: all requests go to the fallback"
             )
             return steps + all
@@ -66,16 +66,16 @@ extension NginxImporter {
             block.last { $0.name == name }
         }.first
         // Without a root there is nothing to serve.
-        guard let place = own ?? scope.last("root") else { return steps + [nothing(in: scope)] }
-        return steps + (files(in: scope, location: location) ?? [unserved(place)])
+        guard let source = own ?? scope.last("root") else { return steps + [notFound(in: scope)] }
+        return steps + (files(in: scope, location: location) ?? [unserved(source)])
     }
 
     /// The named proxy location that `try_files` falls back to, if any.
-    private func next(after tried: NginxDirective, in scope: NginxScope) -> NginxLocation? {
+    private func fallbackLocation(after tried: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tried.arguments.last, !last.hasPrefix("=") else { return nil }
         let named = scope.levels.joined().filter { $0.name == "location" && $0.argument == last }.last
         let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
-        guard let found, found.isForwarded, !scope.levels.contains(found.directive.block ?? []) else { return nil }
+        guard let found, found.isProxied, !scope.levels.contains(found.directive.block ?? []) else { return nil }
         return found
     }
 
@@ -84,7 +84,7 @@ extension NginxImporter {
         let isFiles = ["root", "alias", "index", "try_files", "autoindex"].contains(directive.name)
         let reason = isFiles ? "Apus would serve other files" : "unsupported handler"
         let advice = "\(reason): keep it in nginx on a separate port and proxy to it"
-        var route = ImportedRoute.unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
+        var route = ImportedRoute.unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
         route.origin = directive.origin
         return .route(.constant(true), route)
     }
@@ -93,29 +93,29 @@ extension NginxImporter {
 
     /// The routes for a `proxy_pass`: one per possible value of its variables.
     private func proxied(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
-        if let shares = split(directive, in: scope) { return [shares] }
-        return scope.possible(directive.argument).map { possible in
-            guard let target = NginxTarget(possible.text, isCall: directive.name == "grpc_pass"),
+        if let shares = splitClients(directive, in: scope) { return [shares] }
+        return scope.possibleValues(directive.argument).map { possible in
+            guard let target = NginxTarget(possible.text, isGRPC: directive.name == "grpc_pass"),
                 let pool = pool(for: target, in: scope)
             else {
                 let advice = "list the backends in pools and add a route for each pool"
-                let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
+                let comment = remarks.add(.unserved, directive.text, at: directive.position, advice)
                 return .route(possible.when, .unserved(comment))
             }
             var route = ImportedRoute.pool(pool)
             route.origin = directive.origin
             route.settings = settings(in: scope, target: target, pool: pool)
-            if case .path(let expression)? = scope.groups { route.meaning.groups = expression }
+            if case .path(let expression)? = scope.groups { route.captures.groups = expression }
             if let path = target.path, !path.isEmpty {
-                let isWhole = directive.argument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
-                rewrite(&route, to: path, isWhole: isWhole, location: location, in: scope)
+                let isVerbatim = directive.argument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
+                rewrite(&route, to: path, isVerbatim: isVerbatim, location: location, in: scope)
             }
             return .route(possible.when, route)
         }
     }
 
     /// Translates `split_clients` into weighted pools.
-    private func split(_ directive: NginxDirective, in scope: NginxScope) -> RoutingStep? {
+    private func splitClients(_ directive: NginxDirective, in scope: NginxScope) -> RoutingStep? {
         let splits = scope.levels.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
         guard let split = splits.last(where: { directive.argument.contains($0.arguments[1]) }) else { return nil }
         var rest = 10_000
@@ -123,7 +123,7 @@ extension NginxImporter {
         var settings = Settings()
         for share in split.block ?? [] {
             let text = directive.argument.replacing(split.arguments[1], with: share.argument)
-            guard let target = NginxTarget(text, isCall: false), let pool = pool(for: target, in: scope) else {
+            guard let target = NginxTarget(text, isGRPC: false), let pool = pool(for: target, in: scope) else {
                 return nil
             }
             let weight = Double(share.name.dropLast()).map { min(10_000, max(0, Int(clamping: $0 * 100))) } ?? rest
@@ -151,7 +151,7 @@ extension NginxImporter {
     private func rewrite(
         _ route: inout ImportedRoute,
         to path: String,
-        isWhole: Bool,
+        isVerbatim: Bool,
         location: NginxLocation?,
         in scope: NginxScope
     ) {
@@ -164,14 +164,14 @@ extension NginxImporter {
             hasQuery = true
         }
         if path == "$request_uri" || path == "$uri" && hasQuery { return }
-        if isWhole || location.kind == .expression || path.contains("$") {
+        if isVerbatim || location.kind == .regex || path.contains("$") {
             if path.hasSuffix("$request_uri") {
                 (path, hasQuery) = (path.dropLast("$request_uri".count) + "$uri", true)
             }
             guard let text = NginxTemplate(scope: scope).template(path) else { return }
             let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             if parts[0] != "${path}" { route.settings["rewrite.path"] = .text(parts[0]) }
-            if !hasQuery, isWhole { route.settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
+            if !hasQuery, isVerbatim { route.settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             return
         }
         guard path != location.text else { return }

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Headers that Apus sets automatically, with the equivalent nginx values.
-    private static let ownFields: [String: Set<String>] = [
+    private static let automaticHeaders: [String: Set<String>] = [
         "x-real-ip": ["$remote_addr", "$realip_remote_addr", "$http_x_real_ip"],
         "x-forwarded-for": ["$proxy_add_x_forwarded_for", "$remote_addr", "$http_x_forwarded_for"],
         "x-forwarded-proto": ["$scheme", "$http_x_forwarded_proto", "$proxy_x_forwarded_proto"],
@@ -12,45 +12,45 @@ extension NginxImporter {
         "x-forwarded-port": ["$server_port", "$http_x_forwarded_port"],
     ]
     /// Hop-by-hop and framing headers.
-    private static let connectionFields: Set = [
+    private static let hopByHopHeaders: Set = [
         "connection", "upgrade", "content-length", "keep-alive", "proxy-connection", "te", "trailer",
         "transfer-encoding", "expect",
     ]
 
     /// Imports the headers sent to the backend.
-    func requestFields(_ settings: inout Settings, in scope: NginxScope, target: NginxTarget) {
-        let fields = scope.all("proxy_set_header") + (target.isCall ? scope.all("grpc_set_header") : [])
+    func readRequestHeaders(_ settings: inout Settings, in scope: NginxScope, target: NginxTarget) {
+        let headers = scope.all("proxy_set_header") + (target.isGRPC ? scope.all("grpc_set_header") : [])
         var host: String? = target.host
         if !scope.isOn("proxy_pass_request_headers", otherwise: true) {
             // nginx sends no forwarding headers in this case either.
-            settings["request_headers.remove"] = .list(["*"] + Self.ownFields.keys.sorted().map { .text($0) })
+            settings["request_headers.remove"] = .list(["*"] + Self.automaticHeaders.keys.sorted().map { .text($0) })
         }
-        for field in fields where field.arguments.count == 2 {
-            let (name, value) = (field.argument.lowercased(), field.arguments[1])
-            let certain = scope.certain(value, keepsTables: true) ?? value
-            if Self.connectionFields.contains(name) { continue }
-            if Self.ownFields[name]?.contains(certain) ?? false {
-                site.listensToFronts = site.listensToFronts || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
+        for header in headers where header.arguments.count == 2 {
+            let (name, value) = (header.argument.lowercased(), header.arguments[1])
+            let certain = scope.singleValue(value, keepsTables: true) ?? value
+            if Self.hopByHopHeaders.contains(name) { continue }
+            if Self.automaticHeaders[name]?.contains(certain) ?? false {
+                site.passesForwardedHeaders = site.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
                 Self.keep(name, in: &settings)
             } else if name == "host" {
                 let keepsHost = ["$host", "$http_host", "$host:$server_port", "$server_name"].contains(value)
                 host = keepsHost ? nil : value == "$proxy_host" ? host : NginxTemplate(scope: scope).template(value)
             } else {
-                write(field, certain, to: &settings, in: scope)
+                write(header, certain, to: &settings, in: scope)
             }
         }
         if let host, !host.contains("${env:") { settings["rewrite.host"] = .text(host) }
-        if !scope.isOn("underscores_in_headers") { Self.removeTwins(&settings) }
+        if !scope.isOn("underscores_in_headers") { Self.removeUnderscoreVariants(&settings) }
     }
 
     /// Removes the underscore variants of headers that are set or removed.
     ///
     /// nginx drops them, and many backends treat `_` and `-` as the same.
-    private static func removeTwins(_ settings: inout Settings) {
+    private static func removeUnderscoreVariants(_ settings: inout Settings) {
         let removed = (settings["request_headers.remove"]?.elements ?? []).compactMap(\.text)
         guard !removed.contains("*") else { return }
         let names = (settings["request_headers.set"]?.settings.entries.map(\.key) ?? []) + removed
-        let twins = names.flatMap { name in
+        let variants = names.flatMap { name in
             let parts = name.lowercased().split(separator: "-").map(String.init)
             // Longer names have too many variants.
             guard let first = parts.first, parts.count <= 5 else { return [String]() }
@@ -59,8 +59,8 @@ extension NginxImporter {
             }
             return Array(all.dropFirst())
         }
-        guard !twins.isEmpty else { return }
-        settings.append(twins.map { .text($0) }, to: ["request_headers", "remove"])
+        guard !variants.isEmpty else { return }
+        settings.append(variants.map { .text($0) }, to: ["request_headers", "remove"])
     }
 
     /// Takes an automatic header off the removal list.
@@ -69,15 +69,15 @@ extension NginxImporter {
         settings["request_headers.remove"] = .list(removed.filter { $0.text != name })
     }
 
-    private func write(_ field: NginxDirective, _ value: String, to settings: inout Settings, in scope: NginxScope) {
-        let name = field.argument
+    private func write(_ header: NginxDirective, _ value: String, to settings: inout Settings, in scope: NginxScope) {
+        let name = header.argument
         func remove() { settings.append([.text(name)], to: ["request_headers", "remove"]) }
         if value.isEmpty { return remove() }
         // `jwt` sets claim headers. Without JWT authentication, remove the header.
         if value.hasPrefix("$jwt_claim_") { return scope.isOn("auth_jwt") ? () : remove() }
         if value.contains("remote_user") {
             // Only `basic_auth` may supply the user name.
-            if let user = userField(in: scope), let text = text(value, of: user, in: scope) {
+            if let user = userHeader(in: scope), let text = text(value, of: user, in: scope) {
                 if user.lowercased() != name.lowercased() { settings[["request_headers", "set", name]] = .text(text) }
                 return
             }
@@ -97,15 +97,15 @@ extension NginxImporter {
         }
         // Remove the header, so that clients cannot spoof it.
         remove()
-        remarks.add(.missing, field.text, at: field.place, "unsupported variable: the header is not sent to backends")
+        remarks.add(.missing, header.text, at: header.position, "unsupported variable: the header is not sent to backends")
     }
 
     /// The header that passes the user name to backends, or nil without basic authentication.
-    func userField(in scope: NginxScope) -> String? {
+    func userHeader(in scope: NginxScope) -> String? {
         guard scope.isOn("auth_basic"), scope.last("auth_basic_user_file") != nil else { return nil }
-        let fields = scope.all("proxy_set_header").filter { $0.arguments.last?.contains("remote_user") ?? false }
-        let plain = fields.first { ["$remote_user", "${remote_user}"].contains($0.arguments.last) }
-        return plain?.argument ?? (fields.isEmpty ? nil : "X-Remote-User")
+        let headers = scope.all("proxy_set_header").filter { $0.arguments.last?.contains("remote_user") ?? false }
+        let plain = headers.first { ["$remote_user", "${remote_user}"].contains($0.arguments.last) }
+        return plain?.argument ?? (headers.isEmpty ? nil : "X-Remote-User")
     }
 
     private func text(_ value: String, of user: String, in scope: NginxScope) -> String? {
@@ -118,39 +118,39 @@ extension NginxImporter {
     // MARK: Responses
 
     /// The statuses to which `add_header` applies without `always`.
-    private static let goodStatuses = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
+    private static let addHeaderStatuses = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
     /// The response header settings.
     ///
     /// `status`: The status of a local response; nil if proxied. `isForFiles`: Whether the route serves static files.
     func responseHeaders(in scope: NginxScope, status: Int? = nil, isForFiles: Bool = false) -> Settings {
         var settings = Settings()
-        let isGood = status.map(Self.goodStatuses.contains)
-        var good = Settings()
-        for field in scope.all("add_header") where field.arguments.count >= 2 && !field.arguments[1].isEmpty {
-            guard let value = NginxTemplate(scope: scope).template(field.arguments[1]) else {
-                remarks.add(.missing, field.text, at: field.place, "unsupported variable")
+        let isSuccess = status.map(Self.addHeaderStatuses.contains)
+        var onSuccess = Settings()
+        for header in scope.all("add_header") where header.arguments.count >= 2 && !header.arguments[1].isEmpty {
+            guard let value = NginxTemplate(scope: scope).template(header.arguments[1]) else {
+                remarks.add(.missing, header.text, at: header.position, "unsupported variable")
                 continue
             }
             let line = value.split(whereSeparator: \.isNewline).map { $0.trimmingPrefix(while: \.isWhitespace) }.joined(
                 separator: " "
             )
             // The imported listener does not serve HTTP/3.
-            if field.argument.lowercased() == "alt-svc", line.contains("h3") { continue }
-            if field.arguments.last == "always" || isGood == true {
-                settings.append([.text(line)], to: ["response_headers", "add", field.argument])
-            } else if isGood == nil {
-                good.append([.text(line)], to: ["add", field.argument])
+            if header.argument.lowercased() == "alt-svc", line.contains("h3") { continue }
+            if header.arguments.last == "always" || isSuccess == true {
+                settings.append([.text(line)], to: ["response_headers", "add", header.argument])
+            } else if isSuccess == nil {
+                onSuccess.append([.text(line)], to: ["add", header.argument])
             }
         }
-        if let expires = scope.last("expires"), isGood != false {
-            readExpires(expires, in: scope, status, &settings, &good)
+        if let expires = scope.last("expires"), isSuccess != false {
+            readExpires(expires, in: scope, status, &settings, &onSuccess)
         }
         guard status == nil else { return settings }
         var rules = settings["response_rules"]?.elements ?? []
-        if !good.isEmpty {
-            let statuses = Setting.list(Self.goodStatuses.map { .text("\($0)") })
-            rules.append(["match": ["status": statuses], "headers": .mapping(good)])
+        if !onSuccess.isEmpty {
+            let statuses = Setting.list(Self.addHeaderStatuses.map { .text("\($0)") })
+            rules.append(["match": ["status": statuses], "headers": .mapping(onSuccess)])
         }
         if let charset = charset(in: scope) { rules.append(charset) }
         if isForFiles {
@@ -166,7 +166,7 @@ extension NginxImporter {
         // Remove hidden headers first, so that headers added under the same name survive.
         let passed = scope.all("proxy_pass_header").map { $0.argument.lowercased() }
         let added =
-            (settings["response_headers.add"] ?? .list([])).settings.entries + (good["add"]?.settings.entries ?? [])
+            (settings["response_headers.add"] ?? .list([])).settings.entries + (onSuccess["add"]?.settings.entries ?? [])
         let hidden = (scope.all("proxy_hide_header") + scope.all("grpc_hide_header")).map(\.argument)
         let replaced = hidden.filter { name in added.contains { $0.key.lowercased() == name.lowercased() } }
         let first = Self.hidden.filter { !passed.contains($0) } + replaced
@@ -185,7 +185,7 @@ extension NginxImporter {
         in scope: NginxScope,
         _ status: Int?,
         _ settings: inout Settings,
-        _ good: inout Settings
+        _ onSuccess: inout Settings
     ) {
         guard expires.argument != "off" else { return }
         if let rules = expiryByType(expires, in: scope) {
@@ -193,7 +193,7 @@ extension NginxImporter {
             return
         }
         guard let value = Self.expiry(expires) else {
-            remarks.add(.missing, expires.text, at: expires.place, "set expires to a duration in response_rules")
+            remarks.add(.missing, expires.text, at: expires.position, "set expires to a duration in response_rules")
             return
         }
         if status == nil {
@@ -214,7 +214,7 @@ extension NginxImporter {
         case "epoch", "max": return .text(expires.argument)
         case let time where time.hasPrefix("-"): return "epoch"
         case let time:
-            return UnitConverter.duration(time, unit: 1_000).map { .text(UnitConverter.long($0 / 1_000)) }
+            return UnitConverter.duration(time, unit: 1_000).map { .text(UnitConverter.formattedDuration($0 / 1_000)) }
         }
     }
 

@@ -18,7 +18,7 @@ extension NginxImporter {
         let block = directive.block ?? []
         let when = fileTest(directive, in: scope) ?? NginxCondition.expression(directive, in: scope)
         var inner = scope.entering(block)
-        let comments = account(block)
+        let comments = reportDirectives(block)
         let outerGroups = scope.groups
         if let found = NginxCondition.groups(of: directive, in: scope) {
             inner.groups = found.groups
@@ -29,27 +29,27 @@ extension NginxImporter {
         scope.groups = inner.groups
         for set in block where set.name == "set" { scope.set(set, when: when) }
         scope.groups = outerGroups
-        var steps = rewriting(block, in: &inner, location: location)
-        if !steps.isOver, Self.changesServing(block) {
+        var steps = rewritePhase(block, in: &inner, location: location)
+        if !steps.isOver, Self.affectsHandler(block) {
             // The location's handler also serves these requests, with the settings of the `if`.
-            let own = Self.serves(block) ? block : location?.directive.block ?? block
+            let own = Self.hasHandler(block) ? block : location?.directive.block ?? block
             let isOn = block.contains { $0.name == "break" }
-            let later = rewriting(isOn ? [] : rest, in: &inner, location: location)
+            let later = rewritePhase(isOn ? [] : rest, in: &inner, location: location)
             steps.steps += later.steps
             if !later.isOver { steps.steps += content(of: own, in: inner, location: location) }
         }
         guard !steps.steps.isEmpty else { return [] }
-        let restricts = steps.steps.contains { if case .route(_, let route) = $0 { route.refuses } else { false } }
+        let restricts = steps.steps.contains { if case .route(_, let route) = $0 { route.deniesRequests } else { false } }
         guard when.hasUnknown else { return [.group(when, Self.commented(steps.steps, comments))] }
         // The condition is unsupported, so the matching requests are unknown.
         let advice = "add a route with a match for it"
-        let comment = remarks.add(restricts ? .refused : .unserved, directive.text, at: directive.place, advice)
-        let answers = restricts ? Self.commented(steps.steps, [comment]) : [.route(.constant(true), .unserved(comment))]
-        return [.group(when, answers)]
+        let comment = remarks.add(restricts ? .refused : .unserved, directive.text, at: directive.position, advice)
+        let responses = restricts ? Self.commented(steps.steps, [comment]) : [.route(.constant(true), .unserved(comment))]
+        return [.group(when, responses)]
     }
 
     /// Whether a block has a directive that serves requests.
-    static func serves(_ block: [NginxDirective]) -> Bool { block.contains { handlers.contains($0.name) } }
+    static func hasHandler(_ block: [NginxDirective]) -> Bool { block.contains { handlers.contains($0.name) } }
 
     /// Content handler directives.
     static let handlers: Set = [
@@ -59,12 +59,12 @@ extension NginxImporter {
     ]
 
     /// Whether an `if` contains more than rewrite-phase directives.
-    private static func changesServing(_ block: [NginxDirective]) -> Bool {
+    private static func affectsHandler(_ block: [NginxDirective]) -> Bool {
         let others: Set = ["set", "break", "return", "rewrite", "if", "access_log", "error_log", "root", "limit_rate"]
         return block.contains { directive in
             guard !others.contains(directive.name) else { return false }
-            return switch NginxDirectiveTable.rule(for: directive.name)?.chosen(for: directive.arguments) {
-            case .structure, .key, .refused: true
+            return switch NginxDirectiveTable.rule(for: directive.name)?.resolved(for: directive.arguments) {
+            case .handled, .key, .refused: true
             default: false
             }
         }
@@ -86,13 +86,13 @@ extension NginxImporter {
             Self.requestedFile.contains(words[1]), location != nil || !hasLocations
         else { return nil }
         let block = directive.block ?? []
-        let places = words[0] == "!-e" ? ["$uri", "$uri/"] : ["$uri"]
+        let tryPaths = words[0] == "!-e" ? ["$uri", "$uri/"] : ["$uri"]
         func tried(_ last: String) -> NginxScope {
             scope.entering([
-                NginxDirective(name: "try_files", arguments: places + [last], place: directive.place)
+                NginxDirective(name: "try_files", arguments: tryPaths + [last], position: directive.position)
             ])
         }
-        if Self.serves(block) {
+        if Self.hasHandler(block) {
             let next = content(of: block, in: scope.entering(block), location: location)
             return files(in: tried("@next"), location: location, next: next)
         }
@@ -112,14 +112,14 @@ extension NginxImporter {
             return nil
         }
         let root = scope.last("root").map { path($0.argument) } ?? ""
-        let file = scope.certain(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
-        let isForEach = file.contains("$")
+        let file = scope.singleValue(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
+        let dependsOnRequest = file.contains("$")
         let advice =
-            isForEach
+            dependsOnRequest
             ? "file tests are not supported: the file is assumed to be missing"
             : "the file is tested only at import: add a route for when it exists"
-        remarks.add(.changed, directive.text, at: directive.place, advice)
-        let isThere = !isForEach && (try? surroundings.bytes(of: file)) != nil
-        return .constant(isThere != words[0].hasPrefix("!"))
+        remarks.add(.changed, directive.text, at: directive.position, advice)
+        let exists = !dependsOnRequest && (try? environment.bytes(of: file)) != nil
+        return .constant(exists != words[0].hasPrefix("!"))
     }
 }

@@ -12,12 +12,12 @@ extension NginxImporter {
         let limits = scope.isOn("limit_conn_dry_run") ? [] : scope.all("limit_conn")
         for limit in limits where limit.arguments.count == 2 {
             if unit == "connections", scope.levels.joined().contains(where: { $0.name == "location" }) {
-                tellStatus("limit_conn_status", of: limit, in: scope)
+                reportLimitStatus("limit_conn_status", of: limit, in: scope)
             }
             let name = "zone=\(limit.argument)"
             let zone = zones.last { zone in zone.arguments.contains { $0.split(separator: ":").first == name[...] } }
             guard let key = zone?.argument.filter({ !"${}".contains($0) }) else {
-                remarks.add(.missing, limit.text, at: limit.place, "undefined zone; set client_limit")
+                remarks.add(.missing, limit.text, at: limit.position, "undefined zone; set client_limit")
                 continue
             }
             var settings = Settings()
@@ -28,13 +28,13 @@ extension NginxImporter {
             case .cookie(let name) where unit == "connections": settings["key.cookie"] = .text(name)
             default:
                 let advice = "the limit is shared by all clients: set max_connections or max_requests on the listener"
-                remarks.add(.missing, limit.text, at: limit.place, advice)
+                remarks.add(.missing, limit.text, at: limit.position, advice)
                 continue
             }
             if found == nil {
                 found = settings
             } else {
-                remarks.add(.missing, limit.text, at: limit.place, "a route has one client_limit")
+                remarks.add(.missing, limit.text, at: limit.position, "a route has one client_limit")
             }
         }
         return found.map { .mapping($0) }

@@ -5,13 +5,13 @@ import ApusConfiguration
 extension NginxImporter {
     /// Reads an `upstream`.
     func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
-        let name = NameSanitizer.free(upstream.argument, taken: site.pools.map(\.name))
+        let name = NameSanitizer.unique(upstream.argument, taken: site.pools.map(\.name))
         upstreams[upstream.argument] = name
         let block = upstream.block ?? []
         let index = site.pool(named: name)
         let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstream[$0] }
         var pool = site.pools[index]
-        pool.comments = account(block, in: table)
+        pool.comments = reportDirectives(block, in: table)
         pool.settings = keys(of: .pool, in: NginxScope(levels: [block]), table: table)
         if let hash = block.last(where: { $0.name == "hash" }) { readHash(hash, outer, &pool) }
         if let sticky = block.last(where: { $0.name == "sticky" }) { readSticky(sticky, &pool) }
@@ -19,12 +19,12 @@ extension NginxImporter {
         for server in block where server.name == "server" {
             guard let backend = backend(server, &pool) else { continue }
             let address = backend.text ?? backend.settings["address"]?.text
-            if let twin = backends.firstIndex(where: { ($0.text ?? $0.settings["address"]?.text) == address }) {
-                let weights = [backends[twin], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
-                var both = backends[twin].settings
+            if let duplicate = backends.firstIndex(where: { ($0.text ?? $0.settings["address"]?.text) == address }) {
+                let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
+                var both = backends[duplicate].settings
                 both["address"] = address.map { .text($0) }
                 both["weight"] = .text("\(min(weights[0] + weights[1], 256))")
-                backends[twin] = .mapping(both)
+                backends[duplicate] = .mapping(both)
             } else {
                 backends.append(backend)
             }
@@ -59,13 +59,13 @@ extension NginxImporter {
                 remarks.add(
                     .missing,
                     server.text,
-                    at: server.place,
+                    at: server.position,
                     "slow_start needs a health_check; set both for the pool"
                 )
             case "service": address = "_\(value)._tcp.\(server.argument)"
             case "resolve", "route": break
             default:
-                remarks.add(.missing, "\(name) of \(server.text)", at: server.place, "has no known equivalent")
+                remarks.add(.missing, "\(name) of \(server.text)", at: server.position, "has no known equivalent")
             }
         }
         if address.hasPrefix("_") { return ["srv": .text(address)] }
@@ -89,7 +89,7 @@ extension NginxImporter {
                 return
             }
             pool.comments.append(
-                remarks.add(.changed, hash.text, at: hash.place, "the client IP is used as the key instead")
+                remarks.add(.changed, hash.text, at: hash.position, "the client IP is used as the key instead")
             )
         }
     }
@@ -97,7 +97,7 @@ extension NginxImporter {
     private func readSticky(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
         guard sticky.argument == "cookie", sticky.arguments.count > 1 else {
             let advice = "set sticky.app_cookie to the name of the application's cookie"
-            pool.comments.append(remarks.add(.missing, sticky.text, at: sticky.place, advice))
+            pool.comments.append(remarks.add(.missing, sticky.text, at: sticky.position, advice))
             return
         }
         pool.settings["sticky.cookie.name"] = .text(sticky.arguments[1])
@@ -118,7 +118,7 @@ extension NginxImporter {
     ///
     /// Nil if the target has no address.
     func pool(for target: NginxTarget, in scope: NginxScope) -> String? {
-        let kind = (target.isSecure ? "s" : "") + (target.isCall ? "c" : "")
+        let kind = (target.isSecure ? "s" : "") + (target.isGRPC ? "c" : "")
         let key = target.authority + "|" + kind
         if let name = targets[key] { return name }
         let upstream = upstreams[target.authority]
@@ -126,11 +126,11 @@ extension NginxImporter {
         var pool = ImportedConfig.Pool(name: upstream ?? name(for: target))
         if let upstream, let own = site.pools.first(where: { $0.name == upstream }) { pool = own }
         // Backends that are reached in two ways, such as with TLS and without, need two pools.
-        if upstream == nil || isTaken { pool.name = NameSanitizer.free(pool.name, taken: site.pools.map(\.name)) }
+        if upstream == nil || isTaken { pool.name = NameSanitizer.unique(pool.name, taken: site.pools.map(\.name)) }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
         pool.settings.fill(from: keys(of: .pool, in: scope))
         site.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
-        if hasChoice(pool), pool.settings["passive_health"]?.text == nil {
+        if mayHaveMultipleBackends(pool), pool.settings["passive_health"]?.text == nil {
             let wait: Setting = "10s"
             site.addDefaults(
                 [
@@ -144,16 +144,16 @@ extension NginxImporter {
             }
             pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
         }
-        if target.isCall { pool.settings["protocol"] = "h2" }
+        if target.isGRPC { pool.settings["protocol"] = "h2" }
         if target.isSecure { pool.settings["tls"] = .mapping(tls(in: scope, target: target)) }
-        readCheck(in: scope, &pool)
+        readHealthCheck(in: scope, &pool)
         site.pools[site.pool(named: pool.name)] = pool
         targets[key] = pool.name
         return pool.name
     }
 
     /// Whether a pool has, or may get, more than one backend.
-    func hasChoice(_ pool: ImportedConfig.Pool) -> Bool {
+    func mayHaveMultipleBackends(_ pool: ImportedConfig.Pool) -> Bool {
         guard let backends = pool.settings["backends"]?.elements, backends.count == 1 else { return true }
         guard let address = backends[0].text ?? backends[0].settings["address"]?.text else { return true }
         // A name may have several addresses.
@@ -174,7 +174,7 @@ extension NginxImporter {
 
     private func tls(in scope: NginxScope, target: NginxTarget) -> Settings {
         var tls = Settings()
-        let kind = target.isCall ? "grpc_ssl_" : "proxy_ssl_"
+        let kind = target.isGRPC ? "grpc_ssl_" : "proxy_ssl_"
         // nginx does not verify backend certificates by default.
         if !scope.isOn(kind + "verify") {
             tls["verify"] = "false"
@@ -196,7 +196,7 @@ extension NginxImporter {
     }
 
     /// Imports the `health_check` directive of NGINX Plus.
-    private func readCheck(in scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
+    private func readHealthCheck(in scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
         guard let check = scope.last("health_check"), pool.settings["health_check"] == nil else { return }
         var settings = Settings(entries: [.init(key: "path", value: "/")])
         let keys = ["fails": "unhealthy_threshold", "passes": "healthy_threshold", "port": "port", "uri": "path"]
@@ -206,7 +206,7 @@ extension NginxImporter {
             if parts[0] == "interval" { settings["interval"] = ValueConversion.seconds.value([parts[1]]) }
             if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
             if parts[0] == "match" {
-                remarks.add(.missing, check.text, at: check.place, "set health_check.expected_statuses and expect")
+                remarks.add(.missing, check.text, at: check.position, "set health_check.expected_statuses and expect")
             }
         }
         settings["expected_statuses"] = "200-399"

@@ -5,25 +5,25 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports the DNS servers that nginx queries at run time.
     func readResolver(_ main: [NginxDirective]) {
-        let all = main.flatMap { [$0] + $0.flat }
+        let all = main.flatMap { [$0] + $0.descendants }
         guard let resolver = all.first(where: { $0.name == "resolver" }) else { return }
         // All other names are looked up by the system when nginx starts.
-        let isAsked = all.contains { directive in
+        let isUsed = all.contains { directive in
             switch directive.name {
             case "server": directive.arguments.contains("resolve")
             case "proxy_pass", "grpc_pass": directive.argument.contains("$")
             default: false
             }
         }
-        guard isAsked else {
-            remarks.add(.unneeded, resolver.text, at: resolver.place, "no backend name is resolved with it")
+        guard isUsed else {
+            remarks.add(.unneeded, resolver.text, at: resolver.position, "no backend name is resolved with it")
             return
         }
         let servers = resolver.arguments.filter { !$0.contains("=") }
         let known = servers.filter { $0.contains(#/^([0-9.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?$/#) }
         guard !known.isEmpty else {
             let advice = "the system's DNS servers are used; set resolver.servers to IP addresses"
-            remarks.add(.missing, resolver.text, at: resolver.place, advice)
+            remarks.add(.missing, resolver.text, at: resolver.position, advice)
             return
         }
         let written = known.map { $0.hasSuffix("]") ? String($0.dropFirst().dropLast()) : $0 }
@@ -31,10 +31,10 @@ extension NginxImporter {
         let time = resolver.arguments.last { $0.hasPrefix("valid=") }?.dropFirst("valid=".count)
         site.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.value([String($0)]) }
         if resolver.arguments.contains("ipv6=off") {
-            remarks.add(.changed, resolver.text, at: resolver.place, "IPv6 addresses of backends are used, too")
+            remarks.add(.changed, resolver.text, at: resolver.position, "IPv6 addresses of backends are used, too")
         }
         for other in all where other.name == "resolver" && other.arguments != resolver.arguments {
-            remarks.add(.changed, other.text, at: other.place, "the first resolver is used for all names")
+            remarks.add(.changed, other.text, at: other.position, "the first resolver is used for all names")
         }
     }
 }

@@ -12,20 +12,20 @@ extension NginxImporter {
         var inner = scope
         inner.groups = .path(rewrite.expression)
         func unserved(_ advice: String) -> ImportedRoute {
-            .unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
+            .unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
         }
         let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
         if isRedirect {
             // A route for /path/ also matches /path, which may have its own location.
-            if let old = rewrite.replaced, scope.location(for: old)?.text == old {
+            if let old = rewrite.replacedPrefix, scope.location(for: old)?.text == old {
                 rewrite.prefix = nil
-                rewrite.condition = .condition(.path, [Pattern(kind: .expression, text: words[0])])
+                rewrite.condition = .condition(.path, [Pattern(kind: .regexSearch, text: words[0])])
             }
             let status = flag == "permanent" ? 301 : 302
             guard var route = NginxTemplate(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
             else { return [.route(rewrite.condition, unserved("unsupported variable"))] }
             (route.settings, route.origin) = (responseHeaders(in: scope, status: status), directive.origin)
-            route.meaning.groups = rewrite.expression
+            route.captures.groups = rewrite.expression
             // A prefix replacement needs no capture group.
             if rewrite.prefix != nil, let path = route.target["redirect.path"]?.text,
                 path.hasSuffix("/${1}") || path == "${1}"
@@ -33,12 +33,12 @@ extension NginxImporter {
                 route.target["redirect.path"] = nil
                 let prefix = path.dropLast(path == "${1}" ? 4 : 5)
                 route.target["redirect.path_prefix"] = prefix.isEmpty ? "/" : .text(String(prefix))
-                route.meaning.prefix = rewrite.replaced
+                route.captures.prefix = rewrite.replacedPrefix
             }
             return [.route(rewrite.condition, route)]
         }
         guard let target = NginxTemplate(scope: inner).template(rewrite.target),
-            let steps = followed(directive, rewrite, target, in: scope, location: location)
+            let steps = stepsAfterRewrite(directive, rewrite, target, in: scope, location: location)
         else { return [.route(rewrite.condition, unserved("add a route with rewrite.path"))] }
         let changed = steps.map { step in
             rewriting(step, rewrite, target) { unserved("nginx returns 500 here: use root instead of alias") }
@@ -47,28 +47,28 @@ extension NginxImporter {
     }
 
     /// The steps that serve a request after its path is rewritten.
-    private func followed(
+    private func stepsAfterRewrite(
         _ directive: NginxDirective,
         _ rewrite: SimplifiedRewrite,
         _ target: String,
         in scope: NginxScope,
         location: NginxLocation?
     ) -> [RoutingStep]? {
-        guard turns < Self.turnMax else { return nil }
-        turns += 1
-        defer { turns -= 1 }
+        guard redirectDepth < Self.maxRedirectDepth else { return nil }
+        redirectDepth += 1
+        defer { redirectDepth -= 1 }
         let block = scope.levels.last ?? []
         let flag = directive.arguments.count > 2 ? directive.arguments[2] : ""
         // Without a flag, the location search restarts after the last directive, unless a `break` follows.
         let rest = block.drop { $0 != directive }
         let stays = flag == "break" || flag.isEmpty && rest.contains { $0.name == "break" }
         if stays, let location {
-            let own = Self.serves(block) ? block : location.directive.block ?? []
+            let own = Self.hasHandler(block) ? block : location.directive.block ?? []
             return content(of: own, in: scope, location: nil)
         }
         // Search the server's locations again with the new path.
         guard scope.levels.count > 1 else { return nil }
-        let outer = NginxScope(levels: Array(scope.levels.prefix(2)), made: scope.made)
+        let outer = NginxScope(levels: Array(scope.levels.prefix(2)), generatedMaps: scope.generatedMaps)
         let search = LocationSearch(directive: directive, rewrite: rewrite, target: target, origin: location)
         guard let found = locations(for: search, in: outer) else { return nil }
         if found.isOver { return found.steps }
@@ -85,7 +85,7 @@ extension NginxImporter {
         var origin: NginxLocation?
 
         /// The literal prefix of the rewritten path.
-        var beginning: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
+        var literalPrefix: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
         /// Whether the rewritten path depends on the request.
         var varies: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
     }
@@ -95,16 +95,16 @@ extension NginxImporter {
     /// Returns nil if a location that matches all such paths cannot be translated.
     private func locations(for search: LocationSearch, in scope: NginxScope) -> (steps: [RoutingStep], isOver: Bool)? {
         var steps: [RoutingStep] = []
-        let beginning = search.beginning
+        let literalPrefix = search.literalPrefix
         for next in NginxLocation.ordered(scope.levels.last ?? []) {
-            let isForAll = (next.isPrefix || !search.varies) && next.takes(String(beginning))
-            let mayTake = next.kind == .expression ? beginning.mayMatch(next.text) : next.text.hasPrefix(beginning)
-            guard isForAll || search.varies && mayTake else { continue }
+            let matchesAll = (next.isPrefix || !search.varies) && next.accepts(String(literalPrefix))
+            let mayMatchSome = next.kind == .regex ? literalPrefix.mayMatch(next.text) : next.text.hasPrefix(literalPrefix)
+            guard matchesAll || search.varies && mayMatchSome else { continue }
             let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
-            if isForAll { return own.map { (steps + $0, true) } }
+            if matchesAll { return own.map { (steps + $0, true) } }
             func unserved() -> [RoutingStep] {
                 let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"
-                let comment = remarks.add(.unserved, search.directive.text, at: search.directive.place, advice)
+                let comment = remarks.add(.unserved, search.directive.text, at: search.directive.position, advice)
                 return [.route(.constant(true), .unserved(comment))]
             }
             steps.append(.group(condition(of: next, for: search), own ?? unserved()))
@@ -116,7 +116,7 @@ extension NginxImporter {
     private func condition(of location: NginxLocation, for search: LocationSearch) -> ConditionExpression {
         guard case .condition(let condition) = location.condition else { return location.condition }
         let target = String(search.target.prefix { $0 != "?" })
-        let path = made.name(of: "${path}", matching: "^(?:\(search.rewrite.expression))$", target, as: "new-path")
+        let path = generatedMaps.name(of: "${path}", matching: "^(?:\(search.rewrite.expression))$", target, as: "new-path")
         return .condition(.map(path), condition.patterns)
     }
 
@@ -128,12 +128,12 @@ extension NginxImporter {
         // Assume that the rewrite does not match again in its own location.
         if next.directive != search.origin?.directive {
             // A second rewrite cannot be expressed in terms of the original path.
-            if serving.contains(where: { $0.name == "rewrite" && search.beginning.mayMatch($0.argument) }) {
+            if serving.contains(where: { $0.name == "rewrite" && search.literalPrefix.mayMatch($0.argument) }) {
                 return nil
             }
             if serving.contains(where: { $0.name == "return" }) {
                 var scope = scope
-                let own = rewriting(serving, in: &scope, location: next)
+                let own = rewritePhase(serving, in: &scope, location: next)
                 return inner.steps + own.steps + (own.isOver ? [] : content(of: serving, in: scope, location: next))
             }
         }
@@ -149,7 +149,7 @@ extension NginxImporter {
         case .group(let when, let inner):
             return .group(when, inner.map { rewriting($0, rewrite, target, unserved: unserved) })
         case .route(let when, var route):
-            guard route.isForwarded || route.target["files"] != nil else { return step }
+            guard route.isProxied || route.target["files"] != nil else { return step }
             var target = target
             let isElsewhere = route.target["files"] != nil && route.changesPath
             if isElsewhere {
@@ -161,12 +161,12 @@ extension NginxImporter {
             }
             if let prefix = rewrite.prefix, !isElsewhere {
                 (route.settings["rewrite.path"], route.settings["rewrite.path_prefix"]) = (nil, .text(prefix))
-                route.meaning.prefix = rewrite.replaced
+                route.captures.prefix = rewrite.replacedPrefix
             } else {
                 route.settings["rewrite.path_prefix"] = nil
                 let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
                 route.settings["rewrite.path"] = .text(String(parts[0]))
-                route.meaning.groups = rewrite.expression
+                route.captures.groups = rewrite.expression
                 // The original query is appended, unless the target ends with `?`.
                 if parts.count == 2 {
                     let query = String(parts[1])

@@ -14,7 +14,7 @@ extension NginxImporter {
     func readServers(_ servers: [NginxDirective], _ scope: NginxScope) {
         var addresses: [String] = []
         var entries: [String: [Entry]] = [:]
-        for server in servers { tellInternalRedirects(server) }
+        for server in servers { reportInternalRedirects(server) }
         for server in servers {
             let steps = steps(ofServer: server, in: scope)
             for listen in Self.listens(server) {
@@ -27,12 +27,12 @@ extension NginxImporter {
             let both = "[::]:" + address.dropFirst("0.0.0.0:".count)
             if address.hasPrefix("0.0.0.0:"), let others = entries[both] {
                 let own = entries.removeValue(forKey: address) ?? []
-                let places = Set(own.map(\.server.place))
-                if places != Set(others.map(\.server.place)), let first = others.first?.server {
+                let positions = Set(own.map(\.server.position))
+                if positions != Set(others.map(\.server.position)), let first = others.first?.server {
                     let advice = "servers on \(address) and \(both) are merged: separate them with match.client"
-                    remarks.add(.changed, "listen", at: first.place, advice)
+                    remarks.add(.changed, "listen", at: first.position, advice)
                 }
-                entries[both] = own + others.filter { !places.contains($0.server.place) }
+                entries[both] = own + others.filter { !positions.contains($0.server.position) }
             }
         }
         for address in addresses {
@@ -52,20 +52,20 @@ extension NginxImporter {
 
     private func listener(at address: String, _ entries: [Entry], _ scope: NginxScope) -> ImportedConfig.Listener {
         let main = entries.firstIndex { $0.listen.isDefault } ?? 0
-        let entries = entries.contains(where: \.listen.isSecure) ? guarded(entries, main: main, scope) : entries
+        let entries = entries.contains(where: \.listen.isSecure) ? withClientCertificateChecks(entries, main: main, scope) : entries
         let listen = entries[main].listen
-        let name = NameSanitizer.free(listen.name, taken: site.listeners.map(\.name))
+        let name = NameSanitizer.unique(listen.name, taken: site.listeners.map(\.name))
         var listener = ImportedConfig.Listener(name: name, address: address)
-        listener.takesIPv4 = entries.contains(where: \.listen.takesIPv4)
+        listener.acceptsIPv4 = entries.contains(where: \.listen.acceptsIPv4)
         let isSecure = entries.contains(where: \.listen.isSecure)
         if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
         let inner = scope.entering(entries[main].server.block ?? [])
         listener.settings.fill(from: keys(of: .listener, in: inner))
-        readClients(of: &listener, in: inner, isProxied: entries.contains(where: \.listen.isProxied))
+        readTrustedProxies(of: &listener, in: inner, usesProxyProtocol: entries.contains(where: \.listen.usesProxyProtocol))
         if isSecure { listener.settings["tls"] = .mapping(tls([entries[main]] + entries, scope)) }
-        let fields = entries.flatMap { $0.server.flat } + scope.levels.joined()
+        let directives = entries.flatMap { $0.server.descendants } + scope.levels.joined()
         if let port = listen.port, ![80, 443].contains(port),
-            fields.contains(where: { $0.arguments == ["Host", "$host"] })
+            directives.contains(where: { $0.arguments == ["Host", "$host"] })
         {
             listener.comments.append("Backends get the Host header with its port, which $host leaves out.")
         }
@@ -76,14 +76,14 @@ extension NginxImporter {
         }
         var steps = ordered.compactMap { _, entry in Self.hosts(of: entry.server).map { RoutingStep.group($0, entry.steps) } }
         steps.append(.group(.constant(true), entries[main].steps))
-        let assembly = RouteAssembler(facts: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
+        let assembly = RouteAssembler(listenerInfo: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
         listener.routes = assembly.routes(of: steps)
         return listener
     }
 
     /// Reports `internal` locations that are reached through X-Accel-Redirect.
-    private func tellInternalRedirects(_ server: NginxDirective) {
-        let all = server.flat
+    private func reportInternalRedirects(_ server: NginxDirective) {
+        let all = server.descendants
         let users = ["error_page", "auth_request", "mirror", "auth_jwt_key_request", "try_files"]
         let pages = all.filter { users.contains($0.name) }.compactMap(\.arguments.last)
         for location in all where location.name == "location" {
@@ -92,7 +92,7 @@ extension NginxImporter {
             guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
             let advice =
                 "responses with X-Accel-Redirect become 501; let the backend send the file itself"
-            remarks.add(.unserved, location.text, at: mark.place, advice)
+            remarks.add(.unserved, location.text, at: mark.position, advice)
             site.hasInternalRedirects = true
         }
     }
@@ -105,7 +105,7 @@ extension NginxImporter {
         let patterns = names.flatMap { name -> [Pattern] in
             if name.isEmpty || name == "_" || name.hasPrefix("$") { return [] }
             if name.hasPrefix("~") {
-                return [Pattern(kind: .expression, text: String(name.dropFirst()), ignoresCase: true)]
+                return [Pattern(kind: .regexSearch, text: String(name.dropFirst()), ignoresCase: true)]
             }
             if name.hasPrefix("*.") { return [Pattern(kind: .suffix, text: String(name.dropFirst()))] }
             if name.hasPrefix(".") { return [.exact(String(name.dropFirst())), Pattern(kind: .suffix, text: name)] }
@@ -126,12 +126,12 @@ extension NginxImporter {
     // MARK: Clients
 
     /// Imports the proxies that are trusted to supply the client IP.
-    private func readClients(of listener: inout ImportedConfig.Listener, in scope: NginxScope, isProxied: Bool) {
+    private func readTrustedProxies(of listener: inout ImportedConfig.Listener, in scope: NginxScope, usesProxyProtocol: Bool) {
         let networks = scope.all("set_real_ip_from").map { directive in
-            Setting.text(directive.argument == "unix:" ? "unix" : CIDRNotation.written(directive.argument))
+            Setting.text(directive.argument == "unix:" ? "unix" : CIDRNotation.normalized(directive.argument))
         }
-        let field = scope.last("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
-        if isProxied {
+        let headerName = scope.last("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
+        if usesProxyProtocol {
             let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
             listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
             if networks.isEmpty {
@@ -139,10 +139,10 @@ extension NginxImporter {
             }
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
-            if field == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
-            if !["x-real-ip", "x-forwarded-for"].contains(field), let header = scope.last("real_ip_header") {
+            if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
+            if !["x-real-ip", "x-forwarded-for"].contains(headerName), let header = scope.last("real_ip_header") {
                 let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
-                listener.comments.append(remarks.add(.missing, header.text, at: header.place, advice))
+                listener.comments.append(remarks.add(.missing, header.text, at: header.position, advice))
             }
         }
     }
@@ -151,7 +151,7 @@ extension NginxImporter {
     private struct ClientVerification {
         var directive: NginxDirective
         var ca: String
-        var lists: String?
+        var crl: String?
         var depth: String
         var isRequired: Bool { directive.argument == "on" }
     }
@@ -161,24 +161,24 @@ extension NginxImporter {
         guard let directive = inner.last("ssl_verify_client"), directive.argument != "off",
             let authority = inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate")
         else { return nil }
-        let lists = inner.last("ssl_crl").map { path($0.argument) }
+        let crl = inner.last("ssl_crl").map { path($0.argument) }
         let depth = inner.last("ssl_verify_depth")?.argument ?? "1"
-        return ClientVerification(directive: directive, ca: path(authority.argument), lists: lists, depth: depth)
+        return ClientVerification(directive: directive, ca: path(authority.argument), crl: crl, depth: depth)
     }
 
     /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.
-    private func guarded(_ entries: [Entry], main: Int, _ scope: NginxScope) -> [Entry] {
+    private func withClientCertificateChecks(_ entries: [Entry], main: Int, _ scope: NginxScope) -> [Entry] {
         let all = entries.map { verification(of: $0, scope) }
         guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
         return zip(entries, all).map { entry, own in
             guard let own else { return entry }
             var entry = entry
-            if own.ca != first.ca || own.lists != first.lists || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
+            if own.ca != first.ca || own.crl != first.crl || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
                 let advice = "a listener has one client CA, CRL and depth: give this server a separate address"
-                let comment = remarks.add(.refused, own.directive.text, at: own.directive.place, advice)
+                let comment = remarks.add(.refused, own.directive.text, at: own.directive.position, advice)
                 entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
             } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
-                entry.steps.insert(made.refusingWithoutCertificate(status: 400), at: 0)
+                entry.steps.insert(generatedMaps.requireClientCertificate(status: 400), at: 0)
             }
             return entry
         }
@@ -203,7 +203,7 @@ extension NginxImporter {
         if rejects { tls["strict_sni"] = "true" }
         if let client = clients.lazy.compactMap({ $0 }).first {
             tls["client_certificates.ca"] = .text(client.ca)
-            tls["client_certificates.crl"] = client.lists.map { .text($0) }
+            tls["client_certificates.crl"] = client.crl.map { .text($0) }
             tls["client_certificates.verify_depth"] = .text(client.depth)
             // Where some servers of an address ask for no certificate, the listener cannot require one.
             if clients.contains(where: { $0?.isRequired != true }) {
@@ -223,5 +223,5 @@ extension NginxImporter {
     }
 
     /// Resolves a relative path against the first input file's directory.
-    func path(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : folder + path }
+    func path(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : directory + path }
 }

@@ -12,14 +12,14 @@ extension NginxImporter {
         if let wait = scope.last("proxy_read_timeout") ?? scope.last("grpc_read_timeout") {
             let time = ValueConversion.seconds.value(wait.arguments)
             settings["timeouts.idle"] = time
-            let fields = scope.all("proxy_set_header").map { $0.argument.lowercased() }
-            if fields.contains("upgrade") { settings["timeouts.tunnel"] = time }
+            let headers = scope.all("proxy_set_header").map { $0.argument.lowercased() }
+            if headers.contains("upgrade") { settings["timeouts.tunnel"] = time }
         }
-        requestFields(&settings, in: scope, target: target)
+        readRequestHeaders(&settings, in: scope, target: target)
         settings.fill(from: responseHeaders(in: scope))
-        settings.fill(from: answers(in: scope, seesHost: settings["rewrite.host"] != nil))
-        let mayFollow = site.pools.first { $0.name == pool }.map(hasChoice) ?? true
-        settings["retries"] = retries(in: scope, within: mayFollow ? settings["timeouts.response"] : nil)
+        settings.fill(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
+        let mayRetry = site.pools.first { $0.name == pool }.map(mayHaveMultipleBackends) ?? true
+        settings["retries"] = retries(in: scope, within: mayRetry ? settings["timeouts.response"] : nil)
         if let limit = rateLimit(in: scope) { settings["rate_limit"] = limit }
         settings["client_limit"] = clientLimit(in: scope)
         settings["mirror"] = mirror(in: scope)
@@ -38,7 +38,7 @@ extension NginxImporter {
             }
             guard let value = conversion.value(last.arguments) else {
                 if last.argument != "0" {
-                    remarks.add(.missing, last.text, at: last.place, "unsupported value")
+                    remarks.add(.missing, last.text, at: last.position, "unsupported value")
                 }
                 continue
             }
@@ -64,8 +64,8 @@ extension NginxImporter {
         if let tries = keys(of: .route, in: scope)["retries.attempts"] {
             settings["attempts"] = tries
             let limit = scope.last("proxy_next_upstream_tries") ?? scope.last("grpc_next_upstream_tries")
-            if let limit, Int(limit.argument) ?? 0 > ValueConversion.attemptMax {
-                remarks.add(.changed, limit.text, at: limit.place, ValueConversion.attemptAdvice)
+            if let limit, Int(limit.argument) ?? 0 > ValueConversion.maxAttempts {
+                remarks.add(.changed, limit.text, at: limit.position, ValueConversion.attemptAdvice)
             }
         }
         // nginx treats a timeout as a failure and tries the next backend.
@@ -77,17 +77,17 @@ extension NginxImporter {
     /// A slightly shorter timeout, so that the retry starts before the response timeout fires.
     private static func justBefore(_ time: Setting) -> Setting? {
         guard let all = time.text.flatMap({ UnitConverter.duration($0, unit: 1) }) else { return nil }
-        return UnitConverter.written(all - (all < 10_000 ? min(100, all / 2) : 1_000))
+        return UnitConverter.formatted(all - (all < 10_000 ? min(100, all / 2) : 1_000))
     }
 
     /// Translates `mirror`, using the pool that its location proxies to.
     private func mirror(in scope: NginxScope) -> Setting? {
         guard let mirror = scope.last("mirror"), mirror.argument != "off" else { return nil }
-        let place = scope.levels.joined().last { $0.name == "location" && $0.arguments.last == mirror.argument }
-        guard let pass = place?.block?.last(where: { $0.name == "proxy_pass" }),
-            let target = NginxTarget(pass.argument, isCall: false), let pool = pool(for: target, in: scope)
+        let location = scope.levels.joined().last { $0.name == "location" && $0.arguments.last == mirror.argument }
+        guard let pass = location?.block?.last(where: { $0.name == "proxy_pass" }),
+            let target = NginxTarget(pass.argument, isGRPC: false), let pool = pool(for: target, in: scope)
         else {
-            remarks.add(.missing, mirror.text, at: mirror.place, "set mirror: {pool: NAME} for the route")
+            remarks.add(.missing, mirror.text, at: mirror.position, "set mirror: {pool: NAME} for the route")
             return nil
         }
         return ["pool": .text(pool)]
@@ -100,9 +100,9 @@ extension NginxImporter {
         let limits = scope.isOn("limit_req_dry_run") ? [] : scope.all("limit_req")
         guard let limit = limits.first else { return nil }
         for other in limits.dropFirst() {
-            remarks.add(.missing, other.text, at: other.place, "a route has one rate_limit")
+            remarks.add(.missing, other.text, at: other.position, "a route has one rate_limit")
         }
-        tellStatus("limit_req_status", of: limit, in: scope)
+        reportLimitStatus("limit_req_status", of: limit, in: scope)
         func value(_ key: String, of directive: NginxDirective) -> String? {
             directive.arguments.first { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) }
         }
@@ -111,7 +111,7 @@ extension NginxImporter {
         guard let definition = zones.last(where: { value("zone", of: $0)?.split(separator: ":").first == zone }),
             let rate = value("rate", of: definition), let requests = Int(rate.prefix(while: \.isNumber))
         else {
-            remarks.add(.missing, limit.text, at: limit.place, "undefined zone; set rate_limit")
+            remarks.add(.missing, limit.text, at: limit.position, "undefined zone; set rate_limit")
             return nil
         }
         var settings = Settings()
@@ -126,7 +126,7 @@ extension NginxImporter {
         default:
             let key = NginxTemplate(scope: scope).key(definition.argument)
             if key == nil {
-                remarks.add(.changed, definition.text, at: definition.place, "the client IP is used as the key instead")
+                remarks.add(.changed, definition.text, at: definition.position, "the client IP is used as the key instead")
             }
             settings["key"] = .text(key ?? "client_ip")
         }
@@ -136,9 +136,9 @@ extension NginxImporter {
     /// Reports a rejection status other than 429.
     ///
     /// The default in nginx is 503.
-    func tellStatus(_ name: String, of limit: NginxDirective, in scope: NginxScope) {
+    func reportLimitStatus(_ name: String, of limit: NginxDirective, in scope: NginxScope) {
         let status = scope.last(name)?.argument ?? "503"
         guard status != "429" else { return }
-        remarks.add(.changed, limit.text, at: limit.place, "requests over the limit get 429, not \(status)")
+        remarks.add(.changed, limit.text, at: limit.position, "requests over the limit get 429, not \(status)")
     }
 }

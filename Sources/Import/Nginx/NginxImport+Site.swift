@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Reads the settings for the whole node.
-    func readSite(_ scope: NginxScope) {
+    func readGlobalSettings(_ scope: NginxScope) {
         site.settings = keys(of: .site, in: scope)
         if site.settings["log.level"] == "error" || site.settings["log.level"] == "info" {
             site.settings["log.level"] = nil
@@ -14,7 +14,7 @@ extension NginxImporter {
         }.filter { $0.argument != "off" }
         guard let log = logs.first else { return }
         for other in logs.dropFirst() where other.argument != log.argument {
-            remarks.add(.changed, other.text, at: other.place, "all listeners share one access log")
+            remarks.add(.changed, other.text, at: other.position, "all listeners share one access log")
         }
         let name = log.argument.split(separator: "/").last.map(String.init) ?? "access.log"
         let isStandard = log.argument == "/dev/stdout"
@@ -48,7 +48,7 @@ extension NginxImporter {
             remarks.add(
                 .missing,
                 "log_format \(name)",
-                at: format.place,
+                at: format.position,
                 "set log.access.format; json includes every field"
             )
             return "json"

@@ -11,15 +11,15 @@ extension NginxImporter {
             scope.define(groupsOf: "(?i)" + name.dropFirst(), in: "${host}")
             if name.contains("(") { scope.groups = .text("${host}", "(?i)" + name.dropFirst()) }
         }
-        let comments = account(block)
-        var steps = rewriting(block, in: &scope, location: nil)
+        let comments = reportDirectives(block)
+        var steps = rewritePhase(block, in: &scope, location: nil)
         if !steps.isOver {
             // Locations that only serve error pages get no route, unless they are internal.
             let pages = Set(scope.all("error_page").compactMap(\.arguments.last))
             let locations = NginxLocation.ordered(block).filter {
-                $0.kind != .exact || !pages.contains($0.text) || $0.isForwarded || $0.isInternal
+                $0.kind != .exact || !pages.contains($0.text) || $0.isProxied || $0.isInternal
             }
-            steps.steps += slashes(locations, in: scope)
+            steps.steps += trailingSlashRedirects(locations, in: scope)
             // A route for /path/ also matches /path, which nginx sends to the location /path.
             for location in locations where location.isPrefix {
                 guard locations.contains(where: { $0.isPrefix && $0.text == location.text + "/" }) else { continue }
@@ -33,7 +33,7 @@ extension NginxImporter {
             if !locations.contains(where: { $0.isPrefix && $0.text == "/" }) {
                 let hasFiles = ["root", "index", "try_files"].contains { outer.entering(block).last($0) != nil }
                 steps.steps +=
-                    hasFiles ? content(of: block, in: scope, location: nil) : [nothing(in: scope)]
+                    hasFiles ? content(of: block, in: scope, location: nil) : [notFound(in: scope)]
             }
         }
         return Self.commented(steps.steps, comments)
@@ -44,20 +44,20 @@ extension NginxImporter {
         let block = location.directive.block ?? []
         var scope = outer.entering(block)
         scope.groups = nil
-        if location.kind == .expression {
-            let pattern = Pattern(kind: .expression, text: location.text, ignoresCase: location.ignoresCase)
-            scope.groups = .path(pattern.expression)
+        if location.kind == .regex {
+            let pattern = Pattern(kind: .regexSearch, text: location.text, ignoresCase: location.ignoresCase)
+            scope.groups = .path(pattern.regex)
             scope.define(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.text, in: "${path}")
         }
-        let comments = account(block)
-        var steps = slashes(NginxLocation.ordered(block), in: scope)
+        let comments = reportDirectives(block)
+        var steps = trailingSlashRedirects(NginxLocation.ordered(block), in: scope)
         for inner in NginxLocation.ordered(block) {
             steps.append(.group(inner.condition, self.steps(of: inner, in: scope)))
         }
         if location.isInternal {
-            return steps + [nothing(in: scope)]
+            return steps + [notFound(in: scope)]
         }
-        let rewriting = rewriting(block, in: &scope, location: location)
+        let rewriting = rewritePhase(block, in: &scope, location: location)
         steps += rewriting.steps
         if !rewriting.isOver { steps += content(of: block, in: scope, location: location) }
         return Self.commented(steps, comments)
@@ -67,13 +67,13 @@ extension NginxImporter {
     ///
     /// In nginx, the location /path/ does not match /path.
     private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [RoutingStep] {
-        let path = MatchBuilder.withoutFinalSlash(location.text)
+        let path = MatchBuilder.withoutTrailingSlash(location.text)
         guard location.isPrefix, path != location.text, location.servesFiles, !location.isInternal,
             let own = NginxDocumentRoot(scope.entering(location.directive.block ?? []), path: self.path)
         else { return [] }
         let condition = ConditionExpression.condition(.path, [.exact(path)])
         guard let other = scope.location(for: path) else {
-            return own.prefix == nil ? [] : [.group(condition, [nothing(in: scope)])]
+            return own.prefix == nil ? [] : [.group(condition, [notFound(in: scope)])]
         }
         let others = NginxDocumentRoot(scope.entering(other.directive.block ?? []), path: self.path)
         if other.kind == .exact || own.prefix == nil && other.servesFiles && others?.path == own.path { return [] }
@@ -81,7 +81,7 @@ extension NginxImporter {
     }
 
     /// A step that responds with 404.
-    func nothing(in scope: NginxScope) -> RoutingStep {
+    func notFound(in scope: NginxScope) -> RoutingStep {
         var route = ImportedRoute.status(404)
         route.settings = responseHeaders(in: scope, status: 404)
         route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
@@ -89,11 +89,11 @@ extension NginxImporter {
     }
 
     /// Redirects /path to /path/ if that location proxies, as nginx does.
-    private func slashes(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingStep] {
+    private func trailingSlashRedirects(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingStep] {
         let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.text))
         // The redirect gets the response headers of the target location.
         var groups: [(fields: Settings, paths: [String])] = []
-        for location in locations where location.isPrefix && location.isForwarded {
+        for location in locations where location.isPrefix && location.isProxied {
             let path = String(location.text.dropLast())
             guard !path.isEmpty, location.text.hasSuffix("/"), !exact.contains(path) else { continue }
             let fields = responseHeaders(in: scope.entering(location.directive.block ?? []), status: 301)
@@ -107,7 +107,7 @@ extension NginxImporter {
             var route = ImportedRoute(target: Settings())
             route.target["redirect.path"] = paths.count == 1 ? .text(paths[0] + "/") : "${path}/"
             route.settings = fields
-            let expression = Pattern.expression(of: paths.sorted().map { .exact($0) })
+            let expression = Pattern.regex(of: paths.sorted().map { .exact($0) })
             let pattern = paths.count == 1 ? Pattern.exact(paths[0]) : Pattern(kind: .whole, text: expression)
             return .route(.condition(.path, [pattern]), route)
         }
@@ -128,21 +128,21 @@ extension NginxImporter {
     // MARK: Rewriting
 
     /// The steps for `return`, `rewrite`, `set` and `if`, which run first, and whether they handle every request.
-    func rewriting(
+    func rewritePhase(
         _ block: [NginxDirective],
         in scope: inout NginxScope,
         location: NginxLocation?
     ) -> (steps: [RoutingStep], isOver: Bool) {
         // nginx runs none of them for methods that the block's `limit_except` does not name.
         if let limit = block.last(where: { $0.name == "limit_except" }) {
-            let named = rewriting(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
+            let named = rewritePhase(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
             return ([.group(limit.methods, named.steps)], false)
         }
         var steps: [RoutingStep] = []
         for (index, directive) in block.enumerated() {
             switch directive.name {
             case "set": scope.set(directive)
-            case "return": return (steps + [.route(.constant(true), answer(directive, in: scope, location))], true)
+            case "return": return (steps + [.route(.constant(true), returnRoute(directive, in: scope, location))], true)
             case "rewrite": steps += rewritten(directive, in: scope, location: location)
             case "if":
                 let rest = block[(index + 1)...].filter { ["rewrite", "return", "break"].contains($0.name) }
@@ -155,7 +155,7 @@ extension NginxImporter {
     }
 
     /// The route for a `return` directive.
-    private func answer(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?) -> ImportedRoute {
+    private func returnRoute(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?) -> ImportedRoute {
         var words = directive.arguments
         let status = words.first.flatMap(Int.init)
         if status != nil { words.removeFirst() }
@@ -167,7 +167,7 @@ extension NginxImporter {
         case 444:
             route = .status(
                 403,
-                comments: [remarks.add(.changed, directive.text, at: directive.place, "clients get a 403 response")]
+                comments: [remarks.add(.changed, directive.text, at: directive.position, "clients get a 403 response")]
             )
         case let status:
             route = .status(max(status, 200))
@@ -183,11 +183,11 @@ extension NginxImporter {
         }
         guard var route else {
             let advice = "unsupported variable"
-            return .unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
+            return .unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
         }
         route.settings = responseHeaders(in: scope, status: status ?? 302)
-        if case .path(let expression)? = scope.groups { route.meaning.groups = expression }
-        if route.refuses, route.target["respond.body"] == nil {
+        if case .path(let expression)? = scope.groups { route.captures.groups = expression }
+        if route.deniesRequests, route.target["respond.body"] == nil {
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
         }
         // A response has only one Content-Type.

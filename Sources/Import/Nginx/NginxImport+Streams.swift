@@ -5,13 +5,13 @@ import ApusConfiguration
 extension NginxImporter {
     /// Reads a `stream`.
     func readStreams(_ block: [NginxDirective]) {
-        site.comments += account(block)
-        var scope = NginxScope(levels: [block], made: made)
+        site.comments += reportDirectives(block)
+        var scope = NginxScope(levels: [block], generatedMaps: generatedMaps)
         scope.define(block)
         let upstreams = upstreams
         for upstream in block where upstream.name == "upstream" { readUpstream(upstream, scope) }
         for server in block where server.name == "server" {
-            let comments = account(server.block ?? [])
+            let comments = reportDirectives(server.block ?? [])
             let inner = scope.entering(server.block ?? [])
             for listen in Self.listens(server) { readStream(listen, in: inner, comments) }
         }
@@ -19,15 +19,15 @@ extension NginxImporter {
     }
 
     private func readStream(_ listen: NginxListen, in scope: NginxScope, _ comments: [String]) {
-        let kind = listen.isDatagram ? ImportedConfig.Kind.udp : .tcp
+        let kind = listen.isUDP ? ImportedConfig.Kind.udp : .tcp
         let name = listen.port.map { "\(kind.rawValue)-\($0)" } ?? "unix"
         var listener = ImportedConfig.Listener(
-            name: NameSanitizer.free(name, taken: site.listeners.map(\.name)),
+            name: NameSanitizer.unique(name, taken: site.listeners.map(\.name)),
             kind: kind,
             address: listen.address,
             comments: comments
         )
-        listener.takesIPv4 = listen.takesIPv4
+        listener.acceptsIPv4 = listen.acceptsIPv4
         listener.settings["timeouts.idle"] = scope.last("proxy_timeout").flatMap {
             ValueConversion.seconds.value($0.arguments)
         }
@@ -36,22 +36,22 @@ extension NginxImporter {
         }
         listener.settings["client_limit"] = clientLimit(in: scope, of: kind == .udp ? "sessions" : "connections")
         if listen.isSecure { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
-        if listen.isProxied {
-            let networks = scope.all("set_real_ip_from").map { Setting.text(CIDRNotation.written($0.argument)) }
+        if listen.usesProxyProtocol {
+            let networks = scope.all("set_real_ip_from").map { Setting.text(CIDRNotation.normalized($0.argument)) }
             listener.settings["accept_proxy"] = .list(
                 networks.isEmpty ? ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] : networks
             )
         }
-        var steps = access(in: scope)
+        var steps = denySteps(in: scope)
         for directive in scope.levels.last ?? [] where directive.name == "proxy_pass" {
-            steps += scope.possible(directive.argument).map { possible in
-                var target = NginxTarget("tcp://" + possible.text, isCall: false)
+            steps += scope.possibleValues(directive.argument).map { possible in
+                var target = NginxTarget("tcp://" + possible.text, isGRPC: false)
                 target?.isSecure = scope.isOn("proxy_ssl")
                 guard let target, let pool = pool(for: target, in: scope) else {
                     remarks.add(
                         .missing,
                         directive.text,
-                        at: directive.place,
+                        at: directive.position,
                         "list the backends in pools and add a route for each pool"
                     )
                     return .route(.constant(false), .status(403))
@@ -66,8 +66,8 @@ extension NginxImporter {
                 return .route(possible.when, .pool(pool))
             }
         }
-        let facts = ConditionExpression.ListenerInfo(isSecure: listen.isSecure, port: listen.port)
-        listener.routes = RouteAssembler(facts: facts, kind: kind, remarks: remarks).routes(of: steps)
+        let info = ConditionExpression.ListenerInfo(isSecure: listen.isSecure, port: listen.port)
+        listener.routes = RouteAssembler(listenerInfo: info, kind: kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
     }
 }

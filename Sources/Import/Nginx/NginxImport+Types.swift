@@ -23,8 +23,8 @@ extension NginxImporter {
             if !$0.contains($1) { $0.append($1) }
         }
         if !known.isEmpty {
-            let expression = Pattern.expression(of: known.map { .exact($0) })
-            rule["match.headers.content-type.regex"] = .text(Pattern.opposite(of: expression))
+            let expression = Pattern.regex(of: known.map { .exact($0) })
+            rule["match.headers.content-type.regex"] = .text(Pattern.negated(of: expression))
         }
         rule["headers.set.content-type"] = .text(otherwise ?? "text/plain")
         return (byEnding, [.mapping(rule)])
@@ -55,11 +55,11 @@ extension NginxImporter {
         let entries = (map.block ?? []).filter { !["hostnames", "volatile"].contains($0.name) }
         let patterns = entries.filter { $0.name != "default" }.map { entry in
             let name = entry.name
-            let isExpression = name.hasPrefix("~")
+            let isRegex = name.hasPrefix("~")
             return (
-                pattern: isExpression
+                pattern: isRegex
                     ? Pattern(
-                        kind: .expression,
+                        kind: .regexSearch,
                         text: String(name.drop { "~*".contains($0) }),
                         ignoresCase: name.hasPrefix("~*")
                     ) : .exact(name), time: entry
@@ -68,19 +68,19 @@ extension NginxImporter {
         var rules: [Setting] = []
         func add(_ expression: String, _ entry: NginxDirective) -> Bool {
             if entry.argument == "off" { return true }
-            let time = NginxDirective(name: "expires", arguments: [entry.argument], place: entry.place)
+            let time = NginxDirective(name: "expires", arguments: [entry.argument], position: entry.position)
             guard let value = Self.expiry(time) else { return false }
             rules.append(["match": ["headers": ["content-type": ["regex": .text(expression)]]], "expires": value])
             return true
         }
         // In Apus the last matching rule wins. In a map the first match wins, with exact keys first.
         if let otherwise = entries.last(where: { $0.name == "default" }) {
-            let others = Pattern.expression(of: patterns.map(\.pattern))
-            guard add(patterns.isEmpty ? ".*" : Pattern.opposite(of: others), otherwise) else { return nil }
+            let others = Pattern.regex(of: patterns.map(\.pattern))
+            guard add(patterns.isEmpty ? ".*" : Pattern.negated(of: others), otherwise) else { return nil }
         }
         let ordered = patterns.filter { $0.pattern.kind == .exact } + patterns.filter { $0.pattern.kind != .exact }
         for entry in ordered.reversed() {
-            guard add(entry.pattern.expression, entry.time) else { return nil }
+            guard add(entry.pattern.regex, entry.time) else { return nil }
         }
         return rules
     }

@@ -7,26 +7,26 @@ struct NginxListen {
     var isSecure = false
     var isDefault = false
     /// Whether connections begin with a PROXY header.
-    var isProxied = false
-    var isDatagram = false
+    var usesProxyProtocol = false
+    var isUDP = false
     /// Whether IPv4 clients can connect.
-    var takesIPv4 = true
+    var acceptsIPv4 = true
 
     /// Reads a `listen`.
     init(_ directive: NginxDirective) {
         let options = directive.arguments.dropFirst()
         isSecure = options.contains("ssl")
         isDefault = options.contains("default_server") || options.contains("default")
-        isProxied = options.contains("proxy_protocol")
-        isDatagram = options.contains("udp")
-        (address, port) = Self.place(directive.argument)
-        takesIPv4 = !address.hasPrefix("[") || options.contains("ipv6only=off")
+        usesProxyProtocol = options.contains("proxy_protocol")
+        isUDP = options.contains("udp")
+        (address, port) = Self.parseAddress(directive.argument)
+        acceptsIPv4 = !address.hasPrefix("[") || options.contains("ipv6only=off")
     }
 
     /// The address of a server without a `listen`.
-    init() { (address, port) = Self.place("80") }
+    init() { (address, port) = Self.parseAddress("80") }
 
-    private static func place(_ text: String) -> (address: String, port: Int?) {
+    private static func parseAddress(_ text: String) -> (address: String, port: Int?) {
         if text.hasPrefix("unix:") { return (text, nil) }
         var host = ""
         var number = text
@@ -44,7 +44,7 @@ struct NginxListen {
 
     var name: String {
         guard let port else { return "unix" }
-        let kind = isDatagram ? "udp" : isSecure ? "https" : "http"
+        let kind = isUDP ? "udp" : isSecure ? "https" : "http"
         return port == 80 && kind == "http" || port == 443 && kind == "https" ? kind : "\(kind)-\(port)"
     }
 }

@@ -4,7 +4,7 @@ import ApusConfiguration
 struct NginxLocation {
     /// The match type, in order of precedence.
     enum Kind: Int {
-        case exact, first, expression, prefix, named
+        case exact, priorityPrefix, regex, prefix, named
     }
 
     var directive: NginxDirective
@@ -15,47 +15,47 @@ struct NginxLocation {
 
     init(_ directive: NginxDirective) {
         self.directive = directive
-        let sign = directive.argument
+        let modifier = directive.argument
         text = directive.arguments.last ?? "/"
-        switch (directive.arguments.count, sign) {
+        switch (directive.arguments.count, modifier) {
         case (2, "="): kind = .exact
-        case (2, "^~"): kind = .first
-        case (2, "~"): kind = .expression
-        case (2, "~*"): (kind, ignoresCase) = (.expression, true)
-        case (1, _) where sign.hasPrefix("@"): kind = .named
+        case (2, "^~"): kind = .priorityPrefix
+        case (2, "~"): kind = .regex
+        case (2, "~*"): (kind, ignoresCase) = (.regex, true)
+        case (1, _) where modifier.hasPrefix("@"): kind = .named
         // The modifier may stand right before the path: location =/x, location ~\.php$.
-        case (1, _) where sign.hasPrefix("="): (kind, text) = (.exact, String(sign.dropFirst()))
-        case (1, _) where sign.hasPrefix("^~"): (kind, text) = (.first, String(sign.dropFirst(2)))
-        case (1, _) where sign.hasPrefix("~*"):
-            (kind, text, ignoresCase) = (.expression, String(sign.dropFirst(2)), true)
-        case (1, _) where sign.hasPrefix("~"): (kind, text) = (.expression, String(sign.dropFirst()))
+        case (1, _) where modifier.hasPrefix("="): (kind, text) = (.exact, String(modifier.dropFirst()))
+        case (1, _) where modifier.hasPrefix("^~"): (kind, text) = (.priorityPrefix, String(modifier.dropFirst(2)))
+        case (1, _) where modifier.hasPrefix("~*"):
+            (kind, text, ignoresCase) = (.regex, String(modifier.dropFirst(2)), true)
+        case (1, _) where modifier.hasPrefix("~"): (kind, text) = (.regex, String(modifier.dropFirst()))
         default: kind = .prefix
         }
     }
 
-    var isPrefix: Bool { kind == .first || kind == .prefix }
+    var isPrefix: Bool { kind == .priorityPrefix || kind == .prefix }
 
     /// The common prefix of all matching paths, without a trailing slash.
     ///
     /// May be empty.
-    var beginning: String {
-        let start = isPrefix ? MatchBuilder.withoutFinalSlash(text) : ""
+    var literalPrefix: String {
+        let start = isPrefix ? MatchBuilder.withoutTrailingSlash(text) : ""
         return start == "/" ? "" : start
     }
 
     /// Whether the location proxies to a backend.
-    var isForwarded: Bool { (directive.block ?? []).contains { ["proxy_pass", "grpc_pass"].contains($0.name) } }
+    var isProxied: Bool { (directive.block ?? []).contains { ["proxy_pass", "grpc_pass"].contains($0.name) } }
 
     /// Whether the location is marked `internal`.
     var isInternal: Bool { (directive.block ?? []).contains { $0.name == "internal" } }
 
     /// Whether the location only serves static files.
     var servesFiles: Bool {
-        showsFiles && !(directive.block ?? []).contains { ["return", "rewrite"].contains($0.name) }
+        exposesFiles && !(directive.block ?? []).contains { ["return", "rewrite"].contains($0.name) }
     }
 
     /// Whether clients can obtain the location's files, possibly by another path: they are not executed or denied.
-    var showsFiles: Bool {
+    var exposesFiles: Bool {
         !(directive.block ?? []).contains { directive in
             NginxImporter.handlers.contains(directive.name)
                 || ["return", "rewrite", "deny"].contains(directive.name) && !directive.isRedirect
@@ -67,31 +67,31 @@ struct NginxLocation {
     var mayEndInSlash: Bool {
         switch kind {
         case .exact: text.hasSuffix("/")
-        case .expression: !text.hasSuffix("$") || ["/$", ".*$", ".+$", ".*)$", ".+)$"].contains(where: text.hasSuffix)
-        case .first, .prefix, .named: true
+        case .regex: !text.hasSuffix("$") || ["/$", ".*$", ".+$", ".*)$", ".+)$"].contains(where: text.hasSuffix)
+        case .priorityPrefix, .prefix, .named: true
         }
     }
 
     /// Whether the location matches a path, ignoring precedence.
-    func takes(_ path: String) -> Bool {
+    func accepts(_ path: String) -> Bool {
         switch kind {
         case .exact: path == text
-        case .first, .prefix: path.hasPrefix(text)
-        case .expression: matches(path)
+        case .priorityPrefix, .prefix: path.hasPrefix(text)
+        case .regex: matches(path)
         case .named: false
         }
     }
 
     /// Whether the location's regex matches a path.
     func matches(_ path: String) -> Bool {
-        Pattern(kind: .expression, text: text, ignoresCase: ignoresCase).matches(path) == true
+        Pattern(kind: .regexSearch, text: text, ignoresCase: ignoresCase).matches(path) == true
     }
 
     var condition: ConditionExpression {
         switch kind {
         case .exact: .condition(.path, [.exact(text)])
-        case .first, .prefix: text == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: text)])
-        case .expression: .condition(.path, [Pattern(kind: .expression, text: text, ignoresCase: ignoresCase)])
+        case .priorityPrefix, .prefix: text == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: text)])
+        case .regex: .condition(.path, [Pattern(kind: .regexSearch, text: text, ignoresCase: ignoresCase)])
         case .named: .constant(false)
         }
     }
@@ -99,11 +99,11 @@ struct NginxLocation {
     /// The locations sorted so that the first match wins.
     static func ordered(_ directives: [NginxDirective]) -> [Self] {
         var locations = directives.filter { $0.name == "location" }.map(Self.init).filter { $0.kind != .named }
-        let first = locations.filter { $0.kind == .first }.map(\.text)
+        let first = locations.filter { $0.kind == .priorityPrefix }.map(\.text)
         // A `^~` prefix precedes regexes, and so do longer prefixes under it.
         for index in locations.indices where locations[index].kind == .prefix {
             let text = locations[index].text
-            if first.contains(where: { text.hasPrefix($0) }) { locations[index].kind = .first }
+            if first.contains(where: { text.hasPrefix($0) }) { locations[index].kind = .priorityPrefix }
         }
         return locations.enumerated().sorted { one, other in
             let (left, right) = (one.element, other.element)

@@ -33,12 +33,12 @@ enum NginxMaps {
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
         var text = NginxTemplate(scope: scope)
         for entry in entries {
-            let isExpression = entry.name.hasPrefix("~")
-            text.hasOwnGroups = isExpression
+            let isRegex = entry.name.hasPrefix("~")
+            text.hasLocalCaptures = isRegex
             guard entry.arguments.count == 1, let value = text.template(entry.argument) else { return nil }
             if entry.name == "default" {
                 settings["default"] = .text(value)
-            } else if isExpression {
+            } else if isRegex {
                 let ignoresCase = entry.name.hasPrefix("~*")
                 let expression = (ignoresCase ? "(?i)" : "") + entry.name.drop { $0 == "~" || $0 == "*" }
                 settings[["regex", expression]] = .text(value)
@@ -82,7 +82,7 @@ enum NginxMaps {
             if entry.name == "default" {
                 settings["default"] = .text(entry.argument)
             } else {
-                settings[["networks", CIDRNotation.written(entry.name)]] = .text(entry.argument)
+                settings[["networks", CIDRNotation.normalized(entry.name)]] = .text(entry.argument)
             }
         }
         return withTable(settings)

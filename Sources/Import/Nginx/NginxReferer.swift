@@ -13,15 +13,15 @@ enum NginxReferer {
                 case "none": [.not(.condition(header, [.anything]))]
                 // A proxy or firewall has replaced the URL with other text.
                 case "blocked": [.condition(header, [Pattern(kind: .whole, text: "(?!(?i)https?://).*")])]
-                case "server_names": servers.map { .condition(header, [page(on: $0)]) }
-                default: [.condition(header, [page(on: word)])]
+                case "server_names": servers.map { .condition(header, [urlPattern(on: $0)]) }
+                default: [.condition(header, [urlPattern(on: word)])]
                 }
             }
         )
     }
 
     /// The URL pattern for a server name, which may have a wildcard or a path, or be a regex.
-    private static func page(on name: String) -> Pattern {
+    private static func urlPattern(on name: String) -> Pattern {
         let start = "(?i)https?://"
         if name.hasPrefix("~") {
             return Pattern(kind: .whole, text: "\(start).*(?:\(name.drop { "~*".contains($0) })).*")

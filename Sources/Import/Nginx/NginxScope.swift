@@ -11,7 +11,7 @@ struct NginxScope {
     /// The source of `$1` and so on, or nil if there are no captures.
     var groups: CaptureGroups?
     /// Maps generated for templates.
-    let made: GeneratedMaps
+    let generatedMaps: GeneratedMaps
     /// The names of generated maps, by the variable that they compute.
     private var aliases: [String: String] = [:]
 
@@ -31,22 +31,22 @@ struct NginxScope {
         case text(String, String)
 
         /// The name of a generated map that yields a capture group.
-        func map(of number: String, in made: GeneratedMaps) -> String {
+        func map(of number: String, in generatedMaps: GeneratedMaps) -> String {
             let (key, expression) =
                 switch self {
                 case .path(let expression): ("${path}", expression)
                 case .text(let key, let expression): (key, expression)
                 }
-            return made.name(of: key, matching: expression, "${\(number)}", as: "group-\(number)")
+            return generatedMaps.name(of: key, matching: expression, "${\(number)}", as: "group-\(number)")
         }
     }
 
     /// Variables with more possible values than this are not expanded.
     private static let limit = 64
 
-    init(levels: [[NginxDirective]], made: GeneratedMaps = GeneratedMaps()) {
+    init(levels: [[NginxDirective]], generatedMaps: GeneratedMaps = GeneratedMaps()) {
         self.levels = levels
-        self.made = made
+        self.generatedMaps = generatedMaps
     }
 
     /// The scope of a block inside this one.
@@ -67,7 +67,7 @@ struct NginxScope {
     func location(for path: String) -> NginxLocation? {
         var found: NginxLocation?
         var block = levels.count > 1 ? levels[1] : []
-        while let next = NginxLocation.ordered(block).first(where: { $0.takes(path) }) {
+        while let next = NginxLocation.ordered(block).first(where: { $0.accepts(path) }) {
             found = next
             block = next.directive.block ?? []
         }
@@ -98,7 +98,7 @@ struct NginxScope {
     func last(_ name: String) -> NginxDirective? { all(name).last }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
-    var tried: NginxDirective? { levels.last?.last { $0.name == "try_files" } }
+    var tryFiles: NginxDirective? { levels.last?.last { $0.name == "try_files" } }
 
     /// The `limit_except` of the innermost block, which inner blocks do not inherit.
     var limit: NginxDirective? { levels.last?.last { $0.name == "limit_except" } }
@@ -114,7 +114,7 @@ struct NginxScope {
     mutating func set(_ directive: NginxDirective, when condition: ConditionExpression = .constant(true)) {
         guard directive.arguments.count == 2 else { return }
         let name = String(directive.argument.drop { $0 == "$" })
-        let new = possible(keepingGroups(directive.arguments[1])).map {
+        let new = possibleValues(bindingCaptures(directive.arguments[1])).map {
             PossibleValue(text: $0.text, when: .all([condition, $0.when]))
         }
         let all =
@@ -123,12 +123,12 @@ struct NginxScope {
     }
 
     /// Replaces capture references with generated variables, because later matches overwrite the captures.
-    private mutating func keepingGroups(_ text: String) -> String {
+    private mutating func bindingCaptures(_ text: String) -> String {
         guard let groups else { return text }
         let numbers = Set(text.matches(of: #/\$\{?(\d)\}?/#).map { String($0.output.1) })
         return numbers.sorted().reduce(text) { text, number in
             let variable = "group_\(aliases.count)"
-            aliases[variable] = groups.map(of: number, in: made)
+            aliases[variable] = groups.map(of: number, in: generatedMaps)
             return text.replacing("${\(number)}", with: "${\(variable)}").replacing(
                 "$\(number)",
                 with: "${\(variable)}"
@@ -140,7 +140,7 @@ struct NginxScope {
     mutating func define(groupsOf expression: String, in key: String) {
         for group in RegexCaptureGroups.names(in: expression) {
             variables[group.name] = nil
-            aliases[group.name] = made.name(of: key, matching: expression, "${\(group.number)}", as: group.name)
+            aliases[group.name] = generatedMaps.name(of: key, matching: expression, "${\(group.number)}", as: group.name)
         }
     }
 
@@ -165,13 +165,13 @@ struct NginxScope {
             let networks = (geo.block ?? []).filter { $0.name.contains(".") || $0.name.contains(":") }
             // The longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
-                let (left, right) = (CIDRNotation.length(one.element.name), CIDRNotation.length(other.element.name))
+                let (left, right) = (CIDRNotation.prefixLength(one.element.name), CIDRNotation.prefixLength(other.element.name))
                 return left != right ? left > right : one.offset < other.offset
             }
             let otherwise = (geo.block ?? []).last { $0.name == "default" }?.argument ?? ""
             variables[String(geo.argument.drop { $0 == "$" })] =
                 ordered.map(\.element).map { entry in
-                    let when = ConditionExpression.condition(.client, [.exact(CIDRNotation.written(entry.name))])
+                    let when = ConditionExpression.condition(.client, [.exact(CIDRNotation.normalized(entry.name))])
                     return PossibleValue(text: entry.argument, when: when)
                 } + [PossibleValue(text: otherwise, when: .constant(true))]
         }
@@ -184,9 +184,9 @@ struct NginxScope {
                 case "hostnames", "volatile": continue
                 case "default": entries.append((2, PossibleValue(text: value, when: .constant(true))))
                 default:
-                    let isExpression = entry.name.hasPrefix("~")
-                    let when = NginxVariable.condition(map.argument, entry.name, in: self, isKey: true)
-                    entries.append((isExpression ? 1 : 0, PossibleValue(text: value, when: when)))
+                    let isRegex = entry.name.hasPrefix("~")
+                    let when = NginxVariable.condition(map.argument, entry.name, in: self, isMapKey: true)
+                    entries.append((isRegex ? 1 : 0, PossibleValue(text: value, when: when)))
                 }
             }
             if !entries.contains(where: { $0.key == 2 }) {
@@ -204,7 +204,7 @@ struct NginxScope {
     /// `keepsTables`: Also keeps variables that an Apus map computes.
     ///
     /// `depth`: The recursion depth; variables may be cyclic.
-    func possible(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [PossibleValue] {
+    func possibleValues(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [PossibleValue] {
         func isFollowed(_ name: String) -> Bool {
             guard let values = variables[name] else { return false }
             return !keepsTables || map(of: name) == nil || values.count == 1
@@ -214,15 +214,15 @@ struct NginxScope {
             return [PossibleValue(text: text, when: .constant(true))]
         }
         let before = text[..<use.range.lowerBound]
-        let after = possible(String(text[use.range.upperBound...]), keepsTables: keepsTables, depth: depth)
+        let after = possibleValues(String(text[use.range.upperBound...]), keepsTables: keepsTables, depth: depth)
         // The value of a map may name another map.
         let values =
             depth > 4
             ? known
             : known.flatMap { value in
                 value.text.contains("$")
-                    ? possible(value.text, keepsTables: keepsTables, depth: depth + 1).map {
-                        PossibleValue(text: $0.text, when: .all([value.when, $0.when]).resolvedAlone)
+                    ? possibleValues(value.text, keepsTables: keepsTables, depth: depth + 1).map {
+                        PossibleValue(text: $0.text, when: .all([value.when, $0.when]).simplified)
                     } : [value]
             }
         guard values.count * after.count <= Self.limit else { return [PossibleValue(text: text, when: .constant(true))] }
@@ -234,8 +234,8 @@ struct NginxScope {
     }
 
     /// The expanded string if it has exactly one possible value; otherwise nil.
-    func certain(_ text: String, keepsTables: Bool = false) -> String? {
-        let all = possible(text, keepsTables: keepsTables)
+    func singleValue(_ text: String, keepsTables: Bool = false) -> String? {
+        let all = possibleValues(text, keepsTables: keepsTables)
         return all.count == 1 ? all[0].text : nil
     }
 }

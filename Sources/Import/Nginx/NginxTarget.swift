@@ -3,7 +3,7 @@ struct NginxTarget {
     /// Whether the backend uses TLS.
     var isSecure: Bool
     /// Whether the target comes from `grpc_pass`.
-    var isCall: Bool
+    var isGRPC: Bool
     /// An upstream name, a host with an optional port, or `unix:` and a socket path.
     var authority: String
     /// The URI after the authority, if any.
@@ -12,8 +12,8 @@ struct NginxTarget {
     /// Parses a URL.
     ///
     /// Returns nil if the host depends on the request.
-    init?(_ text: String, isCall: Bool) {
-        self.isCall = isCall
+    init?(_ text: String, isGRPC: Bool) {
+        self.isGRPC = isGRPC
         let parts = text.split(separator: "://", maxSplits: 1).map(String.init)
         let rest = parts.last ?? ""
         isSecure = parts.count == 2 && ["https", "grpcs"].contains(parts[0])

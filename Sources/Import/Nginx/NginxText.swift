@@ -4,7 +4,7 @@ import ApusConfiguration
 struct NginxTemplate {
     let scope: NginxScope
     /// Whether `$1` is defined for this string, regardless of the scope.
-    var hasOwnGroups = false
+    var hasLocalCaptures = false
 
     init(scope: NginxScope) { self.scope = scope }
 
@@ -33,7 +33,7 @@ struct NginxTemplate {
     ///
     /// Returns nil if one is unsupported.
     func template(_ text: String, isForLog: Bool = false) -> String? {
-        guard let text = scope.certain(text, keepsTables: true) else { return nil }
+        guard let text = scope.singleValue(text, keepsTables: true) else { return nil }
         var written = ""
         var rest = text[...]
         while let match = rest.firstMatch(of: #/\$(?:\{(\w+)\}|(\w+))/#) {
@@ -60,13 +60,13 @@ struct NginxTemplate {
         if variable == "server_name" { return scope.last("server_name")?.argument }
         if let map = scope.map(of: variable) { return "${map:\(map)}" }
         if variable.count == 1, variable.first?.isNumber ?? false { return group(variable) }
-        if variable == "request_uri" { return "${path}\(made("is_args") ?? "")${query}" }
-        if let made = made(variable) { return made }
+        if variable == "request_uri" { return "${path}\(derivedVariable("is_args") ?? "")${query}" }
+        if let generatedMaps = derivedVariable(variable) { return generatedMaps }
         // A header from the auth response is copied to the request under the same name.
         if let set = scope.all("auth_request_set").last(where: { $0.argument == "$\(variable)" }),
-            let field = Self.answered(set)
+            let header = Self.authResponseHeader(set)
         {
-            return "${header:\(field)}"
+            return "${header:\(header)}"
         }
         switch NginxVariable.subject(variable) {
         case .header(let name) where variable.hasPrefix("http_"): return "${header:\(name)}"
@@ -78,27 +78,27 @@ struct NginxTemplate {
 
     /// A template for a capture group, or nil if there is no regex match in scope.
     private func group(_ number: String) -> String? {
-        if hasOwnGroups { return "${\(number)}" }
+        if hasLocalCaptures { return "${\(number)}" }
         guard let groups = scope.groups else { return nil }
         if case .path = groups { return "${\(number)}" }
-        return "${map:\(groups.map(of: number, in: scope.made))}"
+        return "${map:\(groups.map(of: number, in: scope.generatedMaps))}"
     }
 
     /// Generates a map that derives the variable from another one.
-    private func made(_ variable: String) -> String? {
-        let made = scope.made
+    private func derivedVariable(_ variable: String) -> String? {
+        let generatedMaps = scope.generatedMaps
         let name: String? =
             switch variable {
-            case "is_args": made.name(of: "${query}", matching: ".", "?", as: "is-args")
-            case "https": made.name(of: "${scheme}", matching: "^https$", "on", as: "https")
-            case "ssl_client_verify": made.verification
+            case "is_args": generatedMaps.name(of: "${query}", matching: ".", "?", as: "is-args")
+            case "https": generatedMaps.name(of: "${scheme}", matching: "^https$", "on", as: "https")
+            case "ssl_client_verify": generatedMaps.clientVerifyMap
             default: nil
             }
         return name.map { "${map:\($0)}" }
     }
 
     /// The auth response header that an `auth_request_set` reads, if any.
-    static func answered(_ set: NginxDirective) -> String? {
+    static func authResponseHeader(_ set: NginxDirective) -> String? {
         let name = set.arguments.last?.wholeMatch(of: #/\$\{?upstream_http_(\w+)\}?/#)?.output.1
         return name.flatMap { $0 == "set_cookie" ? nil : String($0).replacing("_", with: "-") }
     }
@@ -109,12 +109,12 @@ struct NginxTemplate {
     ///
     /// With `keepsQuery`, the query is kept by default.
     func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
-        guard let target = scope.certain(target, keepsTables: true) else { return nil }
+        guard let target = scope.singleValue(target, keepsTables: true) else { return nil }
         // A map may have whole URLs.
         if let first = NginxVariable.first(in: target, where: { scope.map(of: $0) != nil }),
             first.range.lowerBound == target.startIndex
         {
-            return located(target, status)
+            return literalRedirect(target, status)
         }
         var settings = Settings()
         let (scheme, host, port, written) = Self.parts(of: target)
@@ -147,7 +147,7 @@ struct NginxTemplate {
         let isPlain = !path.contains("?") && !path.contains("#") && (path.hasPrefix("/") || path.hasPrefix("${"))
         let leadsElsewhere = settings.entries.contains { $0.key != "strip_query" }
         guard isPlain, leadsElsewhere, [301, 302, 303, 307, 308].contains(status) else {
-            return located(target, status)
+            return literalRedirect(target, status)
         }
         if status != 301 { settings["status"] = .text("\(status)") }
         var route = ImportedRoute(target: Settings())
@@ -172,7 +172,7 @@ struct NginxTemplate {
     }
 
     /// A response whose Location header is the target as written.
-    private func located(_ target: String, _ status: Int) -> ImportedRoute? {
+    private func literalRedirect(_ target: String, _ status: Int) -> ImportedRoute? {
         let target = target.replacing("$request_uri", with: "$uri?$args").replacing("$is_args", with: "?")
         return template(target).map { location in
             var route = ImportedRoute.status(status)

@@ -35,17 +35,17 @@ enum NginxVariable {
         _ source: String,
         _ wanted: String,
         in scope: NginxScope,
-        isKey: Bool = false,
+        isMapKey: Bool = false,
         depth: Int = 0
     ) -> ConditionExpression {
-        guard source.contains("$") else { return .constant(isText(source, wanted, ignoresCase: isKey)) }
+        guard source.contains("$") else { return .constant(matchesLiteral(source, wanted, ignoresCase: isMapKey)) }
         let name = String(source.filter { !"${}".contains($0) })
         guard source.hasPrefix("$"), source.dropFirst().allSatisfy({ $0.isLetter || $0.isNumber || "_{}".contains($0) })
-        else { return mapped(source, wanted, in: scope, isKey: isKey) }
+        else { return mapCondition(source, wanted, in: scope, isMapKey: isMapKey) }
         if scope.variables[name] != nil {
             guard depth < 4 else { return .unknown(source) }
-            return folded(scope.possible(source)) {
-                condition($0, wanted, in: scope, isKey: isKey, depth: depth + 1)
+            return folded(scope.possibleValues(source)) {
+                condition($0, wanted, in: scope, isMapKey: isMapKey, depth: depth + 1)
             }
         }
         // The map is too large to expand into a condition per key.
@@ -68,29 +68,29 @@ enum NginxVariable {
         case "ssl_client_verify": return .not(.condition(.header("x-forwarded-client-cert"), [.anything]))
         // A path match excludes the query.
         case "request_uri" where pattern.kind == .exact || pattern.text.contains("\\?"):
-            return mapped("$uri$is_args$args", wanted, in: scope, isKey: isKey)
+            return mapCondition("$uri$is_args$args", wanted, in: scope, isMapKey: isMapKey)
         default: break
         }
         guard let subject = subject(name), subject != .client || pattern.kind == .exact else {
-            return mapped(source, wanted, in: scope, isKey: isKey)
+            return mapCondition(source, wanted, in: scope, isMapKey: isMapKey)
         }
         let hasCase = ![.host, .client, .method, .serverName].contains(subject)
-        if isKey, hasCase, pattern.text.contains(where: \.isLetter), pattern.kind == .exact {
+        if isMapKey, hasCase, pattern.text.contains(where: \.isLetter), pattern.kind == .exact {
             pattern.ignoresCase = true
         }
         return .condition(subject, [pattern])
     }
 
     /// Uses a generated map to test a value that routes cannot match directly.
-    private static func mapped(_ source: String, _ wanted: String, in scope: NginxScope, isKey: Bool) -> ConditionExpression {
+    private static func mapCondition(_ source: String, _ wanted: String, in scope: NginxScope, isMapKey: Bool) -> ConditionExpression {
         guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else { return .unknown(source) }
-        let isExpression = wanted.hasPrefix("~")
+        let isRegex = wanted.hasPrefix("~")
         let pattern =
-            isExpression ? pattern(wanted, isHost: false) : Pattern(kind: .whole, text: Pattern.escaped(wanted))
-        let ignoresCase = pattern.ignoresCase || isKey && !isExpression
+            isRegex ? pattern(wanted, isHost: false) : Pattern(kind: .whole, text: Pattern.escaped(wanted))
+        let ignoresCase = pattern.ignoresCase || isMapKey && !isRegex
         // Map regexes are unanchored, as in nginx.
-        let expression = (ignoresCase ? "(?i)" : "") + (isExpression ? pattern.text : "^\(pattern.text)$")
-        let name = scope.made.name(
+        let expression = (ignoresCase ? "(?i)" : "") + (isRegex ? pattern.text : "^\(pattern.text)$")
+        let name = scope.generatedMaps.name(
             of: key,
             matching: expression,
             "1",
@@ -100,9 +100,9 @@ enum NginxVariable {
     }
 
     /// The condition that the first applicable value satisfies the predicate.
-    static func folded(_ values: [NginxScope.PossibleValue], _ holds: (String) -> ConditionExpression) -> ConditionExpression {
+    static func folded(_ values: [NginxScope.PossibleValue], _ predicate: (String) -> ConditionExpression) -> ConditionExpression {
         values.reversed().reduce(.constant(false)) { rest, value in
-            let here = holds(value.text)
+            let here = predicate(value.text)
             if value.when == .constant(true) { return here }
             switch here {
             case .constant(true): return .any([value.when, rest])
@@ -112,19 +112,19 @@ enum NginxVariable {
         }
     }
 
-    private static func isText(_ text: String, _ wanted: String, ignoresCase: Bool) -> Bool {
+    private static func matchesLiteral(_ text: String, _ wanted: String, ignoresCase: Bool) -> Bool {
         guard wanted.hasPrefix("~") else {
             return ignoresCase ? text.lowercased() == wanted.lowercased() : text == wanted
         }
         let regex = String(wanted.drop { $0 == "~" || $0 == "*" })
-        return Pattern(kind: .expression, text: regex, ignoresCase: wanted.hasPrefix("~*")).matches(text) == true
+        return Pattern(kind: .regexSearch, text: regex, ignoresCase: wanted.hasPrefix("~*")).matches(text) == true
     }
 
     private static func pattern(_ text: String, isHost: Bool) -> Pattern {
         if text.hasPrefix("~*") {
-            return Pattern(kind: .expression, text: String(text.dropFirst(2)), ignoresCase: true)
+            return Pattern(kind: .regexSearch, text: String(text.dropFirst(2)), ignoresCase: true)
         }
-        if text.hasPrefix("~") { return Pattern(kind: .expression, text: String(text.dropFirst())) }
+        if text.hasPrefix("~") { return Pattern(kind: .regexSearch, text: String(text.dropFirst())) }
         let text = text.hasPrefix("\\") ? String(text.dropFirst()) : text
         if isHost, text.hasPrefix("*.") { return Pattern(kind: .suffix, text: String(text.dropFirst())) }
         if isHost, text.hasPrefix("."), text.count > 1 { return Pattern(kind: .suffix, text: text) }

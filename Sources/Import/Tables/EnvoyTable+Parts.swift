@@ -2,12 +2,12 @@
 
 extension EnvoyFieldTable {
     /// The table key of the message nested in a field, or nil if its fields are not checked individually.
-    static func part(_ field: String, of message: String) -> String? {
-        ["\(message).\(field)", field].first { parts[$0] != nil }
+    static func nestedMessage(_ field: String, of message: String) -> String? {
+        ["\(message).\(field)", field].first { nestedFields[$0] != nil }
     }
 
     /// The supported fields, by parent field or filter name.
-    static let parts: [String: Set<String>] = [
+    static let nestedFields: [String: Set<String>] = [
         "retry_policy": ["retry_on", "num_retries", "per_try_timeout", "retriable_status_codes"],
         "hash_policy": ["header", "cookie", "query_parameter", "connection_properties"],
         "hash_policy.cookie": ["name"],
@@ -36,7 +36,7 @@ extension EnvoyFieldTable {
         "slow_start_config": ["slow_start_window"],
 
         "transport_socket": ["name", "typed_config"],
-        "transport_socket.typed_config": context, "tls_context": context,
+        "transport_socket.typed_config": tlsContextFields, "tls_context": tlsContextFields,
         "common_tls_context": [
             "tls_certificates", "tls_certificate_sds_secret_configs", "tls_params", "alpn_protocols",
             "validation_context", "validation_context_sds_secret_config", "combined_validation_context",
@@ -54,11 +54,11 @@ extension EnvoyFieldTable {
         "jwt_authn": ["providers", "rules", "requirement_map", "filter_state_rules"],
     ]
 
-    private static let context: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
+    private static let tlsContextFields: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
     private static let ciphers = DirectiveRule.changed("Apus uses its default list")
 
     /// Specific advice for unsupported fields of nested messages.
-    static let differentParts: [String: DirectiveRule] = [
+    static let nestedDifferences: [String: DirectiveRule] = [
         "retry_policy.retry_back_off": .changed("retries have no backoff"),
         "retry_policy.retry_host_predicate": .changed("retries go to another backend, if there is one"),
         "hash_policy.cookie.ttl": .missing("no cookie is generated: set sticky for the pool"),

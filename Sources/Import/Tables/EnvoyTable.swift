@@ -2,17 +2,17 @@
 enum EnvoyFieldTable {
     /// The rule for a field of a message; nil for one that is not known.
     static func rule(for field: String, of message: String) -> DirectiveRule? {
-        if (structure[message] ?? parts[message])?.contains(field) ?? false { return .structure }
+        if (handled[message] ?? nestedFields[message])?.contains(field) ?? false { return .handled }
         let path = "\(message).\(field)"
-        return different[path] ?? differentParts[path] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
+        return differences[path] ?? nestedDifferences[path] ?? (unneeded.contains(field) ? .unneeded(automatic) : nil)
     }
 
-    private static let own = "Apus manages this automatically"
+    private static let automatic = "Apus manages this automatically"
     private static let dynamic =
         "xDS is not supported: define the resources here, or discover backends with srv, file or url"
 
     /// The supported fields, by message.
-    private static let structure: [String: Set<String>] = [
+    private static let handled: [String: Set<String>] = [
         "bootstrap": [
             "static_resources", "listeners", "clusters", "dns_resolution_config", "typed_dns_resolver_config",
         ],
@@ -105,7 +105,7 @@ enum EnvoyFieldTable {
     private static let hello = DirectiveRule.missing("set timeouts.head for the listener")
 
     /// Fields that are not imported, or that behave differently.
-    static let different: [String: DirectiveRule] = [
+    static let differences: [String: DirectiveRule] = [
         "bootstrap.layered_runtime": runtime, "bootstrap.runtime": runtime,
         "bootstrap.overload_manager": .missing("set node.max_connections"),
         "listener.bind_to_port": .with(
@@ -159,10 +159,10 @@ enum EnvoyFieldTable {
 
     /// The rules for HTTP filters, by the last component of the filter name.
     static let filters: [String: DirectiveRule] = [
-        "router": .structure, "buffer": .structure, "local_ratelimit": .structure, "health_check": .structure,
-        "cors": .structure, "jwt_authn": .structure, "ext_authz": .structure, "basic_auth": .structure,
-        "compressor": .structure,
-        "gzip": .structure,
+        "router": .handled, "buffer": .handled, "local_ratelimit": .handled, "health_check": .handled,
+        "cors": .handled, "jwt_authn": .handled, "ext_authz": .handled, "basic_auth": .handled,
+        "compressor": .handled,
+        "gzip": .handled,
         "decompressor": .missing("bodies are forwarded unchanged"),
         "grpc_web": .missing("handle gRPC-Web in the backend"), "lua": .refused("scripting is not supported"),
         "wasm": .refused("scripting is not supported"), "golang": .refused("scripting is not supported"),

@@ -5,7 +5,7 @@ extension HAProxyKeywordTable {
     private static let bodies = "bodies are forwarded unchanged"
     private static let errors = "clients get the default or backend error pages; set error_pages"
     private static let connection = "health checks only open a connection"
-    private static let answers = "set response_rules for the routes"
+    private static let responses = "set response_rules for the routes"
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
     private static let names = "list the backends in a pool; their names are re-resolved"
 
@@ -22,15 +22,15 @@ extension HAProxyKeywordTable {
     /// Those that only require TLS 1.2, and those in `besides`, need no action.
     private static func versions(besides: Set<String>) -> DirectiveRule {
         let usual = besides.union(["ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets"])
-        return .by { $0.allSatisfy(usual.contains) ? .unneeded("TLS 1.2 and 1.3 are enabled") : .changed(mozilla) }
+        return .byArguments { $0.allSatisfy(usual.contains) ? .unneeded("TLS 1.2 and 1.3 are enabled") : .changed(mozilla) }
     }
 
-    private static let connect = DirectiveRule.by { words in
+    private static let connect = DirectiveRule.byArguments { words in
         let advice = "health checks use the pool's connection settings"
         return words.isEmpty ? .unneeded(advice) : .changed(advice)
     }
 
-    static let different: [String: DirectiveRule] = [
+    static let differences: [String: DirectiveRule] = [
         "nbproc": .changed("a node has a thread for each core; start more instances for more processes"),
         "debug": .changed("set log.level: debug"), "limited-quic": .changed(ValueConversion.http3Advice),
         "log-steps": .changed("the access log has one line for each request, at its end"),
@@ -38,10 +38,10 @@ extension HAProxyKeywordTable {
         "option forceclose": .changed("connections are kept alive between requests"),
         "option http-use-htx": .changed("the HTTP parser is not configurable"),
         "redispatch": .changed("failed connections are always retried on another backend"),
-        "unique-id-header": .structure, "unique-id-format": .changed("request IDs are random"),
+        "unique-id-header": .handled, "unique-id-format": .changed("request IDs are random"),
         "errorfiles": .missing(errors), "errorloc": .missing(errors), "errorloc302": .missing(errors),
         "errorloc303": .missing(errors), "http-error": .missing(errors),
-        "filter": .by { words in
+        "filter": .byArguments { words in
             // SPOE filters may make access decisions.
             ["spoe"].contains(words.first)
                 ? .refused("SPOE is not supported: set forward_auth, or handle this in the backend")
@@ -90,9 +90,9 @@ extension HAProxyKeywordTable {
         "http-request ot-group": .missing("set traces"), "http-response ot-group": .missing("set traces"),
         "http-after-response ot-group": .missing("set traces"),
         "http-response deny": .refused("responses cannot be denied: reject in the backend"),
-        "http-response return": .missing(answers), "http-response redirect": .missing(answers),
-        "http-response allow": .missing(answers), "http-after-response allow": .missing(answers),
-        "rsprep": .missing(answers), "rspirep": .missing(answers), "rspdeny": .refused("reject in the backend"),
+        "http-response return": .missing(responses), "http-response redirect": .missing(responses),
+        "http-response allow": .missing(responses), "http-after-response allow": .missing(responses),
+        "rsprep": .missing(responses), "rspirep": .missing(responses), "rspdeny": .refused("reject in the backend"),
         "rspideny": .refused("reject in the backend"),
         "reqdeny": .refused("add a route with respond"), "reqideny": .refused("add a route with respond"),
         "reqtarpit": .refused("add a route with respond"), "reqitarpit": .refused("add a route with respond"),
@@ -127,7 +127,7 @@ extension HAProxyKeywordTable {
         "compression offload": .changed("Accept-Encoding is forwarded, and compressed responses pass through"),
         "compression direction": .changed("only responses are compressed"),
         "tune.bufsize": .missing(head), "tune.http.maxhdr": .missing(head),
-        "ssl-server-verify": .structure, "ssl-dh-param-file": .unneeded("key exchange uses elliptic curves"),
+        "ssl-server-verify": .handled, "ssl-dh-param-file": .unneeded("key exchange uses elliptic curves"),
         "ssl-default-bind-options": versions(besides: ["TLSv1.3", "force-tlsv13", "no-tlsv12", "prefer-client-ciphers"]
         ),
         "ssl-default-server-options": versions(besides: []),
@@ -136,7 +136,7 @@ extension HAProxyKeywordTable {
     ]
 
     /// Rules by keyword prefix.
-    static let families: [(String, DirectiveRule)] = [
+    static let prefixRules: [(String, DirectiveRule)] = [
         ("tune.", .unneeded("buffers and tables grow as they are needed")),
         ("ssl-load-", .missing("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(mozilla)),

@@ -8,7 +8,7 @@ extension HAProxyKeywordTable {
         var rule: DirectiveRule
     }
 
-    private static let own = "not configurable; Apus manages this automatically"
+    private static let automatic = "not configurable; Apus manages this automatically"
     private static let sessions = "TLS follows Mozilla's recommendations, with session resumption"
     private static let header = "only the PROXY header of send_proxy: v2 is sent, without extra options"
     private static let offered = "HTTP listeners offer HTTP/2 and HTTP/1.1"
@@ -16,15 +16,15 @@ extension HAProxyKeywordTable {
     /// The options of `server` and `default-server`.
     static let server = options(
         [
-            ("weight maxconn backup disabled port inter rise fall slowstart cookie", true, .structure),
+            ("weight maxconn backup disabled port inter rise fall slowstart cookie", true, .handled),
             (
                 "verify ca-file crt sni verifyhost alpn proto on-marked-down observe error-limit resolvers", true,
-                .structure
+                .handled
             ),
-            ("check ssl send-proxy send-proxy-v2 check-ssl", false, .structure),
+            ("check ssl send-proxy send-proxy-v2 check-ssl", false, .handled),
             ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(header)),
             ("check-send-proxy", false, .unneeded("health checks follow the pool's send_proxy")),
-            ("fastinter downinter addr", true, .structure),
+            ("fastinter downinter addr", true, .handled),
             ("check-sni check-alpn check-proto", true, .changed("health checks use the pool's connection settings")),
             ("ssl-min-ver", true, .with(["TLSv1.2"], .unneeded(sessions), else: .changed(mozilla))),
             ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(mozilla)),
@@ -39,10 +39,10 @@ extension HAProxyKeywordTable {
             ),
             (
                 "id init-addr log-proto max-reuse pool-max-conn pool-purge-delay pool-low-conn tcp-ut ws", true,
-                .unneeded(own)
+                .unneeded(automatic)
             ),
-            ("enabled stick tfo", false, .unneeded(own)),
-            ("log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true, .changed(own)),
+            ("enabled stick tfo", false, .unneeded(automatic)),
+            ("log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true, .changed(automatic)),
             ("check-reuse-pool", false, .changed("health checks do not use pooled connections")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("all addresses of a name are backends")),
             ("init-state", true, .changed("the first health check sets the initial state")),
@@ -60,9 +60,9 @@ extension HAProxyKeywordTable {
             ("interface usesrc namespace", true, .missing("the kernel chooses the source address")),
             ("redir", true, .missing("add a route with redirect")),
             ("track", true, .missing("add a health_check for the pool")),
-            ("socks4", true, .missing("Apus connects to backends directly")), ("check-via-socks4", false, .structure),
+            ("socks4", true, .missing("Apus connects to backends directly")), ("check-via-socks4", false, .handled),
             ("agent-check", false, .missing("agent checks are not supported: set weights through the admin API")),
-            ("agent-port agent-addr agent-inter agent-send", true, .structure),
+            ("agent-port agent-addr agent-inter agent-send", true, .handled),
         ],
         flags: ["backup", "disabled"]
     )
@@ -70,8 +70,8 @@ extension HAProxyKeywordTable {
     /// The options of `bind`.
     static let bind = options(
         [
-            ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .structure),
-            ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12 v6only", false, .structure),
+            ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .handled),
+            ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12 v6only", false, .handled),
             ("ca-verify-file", true, .changed("clients' certificates are verified by ca-file, or else by this file")),
             ("alpn", true, .with(["h2,http/1.1"], .unneeded(offered), else: .changed(offered))),
             ("no-alpn", false, .changed(offered)), ("npn proto", true, .changed(offered)),
@@ -85,11 +85,11 @@ extension HAProxyKeywordTable {
             ),
             (
                 "name process thread backlog id level mss nice severity-output tcp-ut expose-fd shards", true,
-                .unneeded(own)
+                .unneeded(automatic)
             ),
-            ("tfo defer-accept v4v6", false, .unneeded(own)),
-            ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(own)),
-            ("ktls quic-force-retry", false, .changed(own)),
+            ("tfo defer-accept v4v6", false, .unneeded(automatic)),
+            ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(automatic)),
+            ("ktls quic-force-retry", false, .changed(automatic)),
             ("no-strict-sni", false, .changed("only strict-sni on this line makes a listener reject unknown names")),
             ("gid group uid user mode", true, .missing(socketFile)),
             ("tcp-md5sig", true, .refused("TCP MD5 signatures are not supported")),

@@ -3,7 +3,7 @@ import ApusConfiguration
 /// The rule for each keyword of HAProxy.
 enum HAProxyKeywordTable {
     /// The first words of two-word keywords.
-    static let pairs: Set<String> = [
+    static let compoundKeywords: Set<String> = [
         "option", "timeout", "http-request", "http-response", "http-after-response", "tcp-request", "tcp-response",
         "stats",
         "http-check", "tcp-check", "compression", "stick",
@@ -12,17 +12,17 @@ enum HAProxyKeywordTable {
     /// The rule for a keyword, such as `timeout server`; nil for one that is not known.
     static func rule(for name: String) -> DirectiveRule? {
         if let rule = rules[name] { return rule }
-        return families.first { name.hasPrefix($0.0) }?.1
+        return prefixRules.first { name.hasPrefix($0.0) }?.1
     }
 
     /// Rules by exact keyword.
-    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
+    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: handled.map { ($0, .handled) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
-        .merging(different) { $1 }
+        .merging(differences) { $1 }
 
     /// Keywords that have dedicated import code.
-    private static let structure = [
+    private static let handled = [
         "acl", "bind", "server", "default-server", "server-template", "use_backend", "default_backend", "mode",
         "use-server",
         "balance", "hash-type", "cookie", "redirect", "block", "monitor-uri", "monitor-net", "stick-table", "log",
@@ -72,21 +72,21 @@ enum HAProxyKeywordTable {
             ValueConversion { words in
                 // HAProxy does not count the first attempt. Both programs default to three retries.
                 guard let count = words.first.flatMap(Int.init), count != 3 else { return nil }
-                return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, ValueConversion.attemptMax))")]
+                return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, ValueConversion.maxAttempts))")]
             }
         ),
     ]
 
     private static func both(_ one: String, _ other: String) -> ValueConversion {
         ValueConversion { words in
-            ValueConversion.milliseconds.value(words).map { [(one, $0), (other, $0)] }.map(Setting.init(pairs:))
+            ValueConversion.milliseconds.value(words).map { [(one, $0), (other, $0)] }.map(Setting.init(compoundKeywords:))
         }
     }
 }
 
 extension Setting {
     /// Creates a mapping from key-value pairs.
-    fileprivate init(pairs: [(String, Setting)]) {
-        self = .mapping(Settings(entries: pairs.map { .init(key: $0.0, value: $0.1) }))
+    fileprivate init(compoundKeywords: [(String, Setting)]) {
+        self = .mapping(Settings(entries: compoundKeywords.map { .init(key: $0.0, value: $0.1) }))
     }
 }

@@ -16,7 +16,7 @@ extension NginxDirectiveTable {
     private static func on(_ rule: DirectiveRule) -> DirectiveRule { .with(["off"], .unneeded("off is the Apus default"), else: rule) }
     private static func off(_ rule: DirectiveRule) -> DirectiveRule { .with(["off"], rule, else: .unneeded("on is the Apus default")) }
 
-    static let different: [String: DirectiveRule] = [
+    static let differences: [String: DirectiveRule] = [
         "limit_rate": .with(["0"], .unneeded("0 is no limit"), else: .missing(slow)),
         "limit_rate_after": .missing(slow),
         "proxy_limit_rate": .missing(slow), "proxy_download_rate": .missing(slow), "proxy_upload_rate": .missing(slow),
@@ -47,7 +47,7 @@ extension NginxDirectiveTable {
         "absolute_redirect": off(.changed("relative redirects are sent as written")),
         "server_name_in_redirect": on(.changed("redirects keep the requested host")),
         "port_in_redirect": off(.changed("redirects to a path keep the requested port")),
-        "charset_map": .missing(bodies), "source_charset": .missing(bodies), "charset_types": .structure,
+        "charset_map": .missing(bodies), "source_charset": .missing(bodies), "charset_types": .handled,
         "override_charset": on(.missing(bodies)), "sub_filter": .missing(bodies), "slice": .missing(cache),
         "gunzip": on(.missing(bodies)), "ssi": on(.missing(bodies)),
         "add_trailer": .missing("trailers are forwarded unchanged"),
@@ -67,7 +67,7 @@ extension NginxDirectiveTable {
             else: .refused("OCSP is not supported: set tls.client_certificates.crl")
         ),
         "auth_jwt_require": .refused("only the issuer and audience are checked: set jwt.audience"),
-        "auth_jwt_type": .with(["signed"], .structure, else: .refused("encrypted tokens are not supported")),
+        "auth_jwt_type": .with(["signed"], .handled, else: .refused("encrypted tokens are not supported")),
         "disable_symlinks": on(.changed("symlinks are followed if they stay within the directory")),
         "if_modified_since": .with(
             ["before"],
@@ -81,7 +81,7 @@ extension NginxDirectiveTable {
         ),
         "max_headers": .missing("headers are limited by total size: set limits.header_size"),
         "proxy_http_version": .with(["1.1"], .unneeded(version), else: .changed(version)),
-        "http2": .with(["off"], .changed("HTTP/2 stays enabled"), else: .structure),
+        "http2": .with(["off"], .changed("HTTP/2 stays enabled"), else: .handled),
         "send_timeout": .changed(stalls), "proxy_send_timeout": .changed(stalls), "grpc_send_timeout": .changed(stalls),
         "proxy_protocol_timeout": .missing("set timeouts.head for the listener"),
         "ssl_handshake_timeout": .missing("set tls.handshakes.timeout"),
@@ -123,7 +123,7 @@ extension NginxDirectiveTable {
         .unneeded("0 is no limit"),
         else: .changed("retries are limited by their count and by timeouts.response")
     )
-    private static let ignored = DirectiveRule.by { words in
+    private static let ignored = DirectiveRule.byArguments { words in
         words.contains { $0.lowercased() == "x-accel-redirect" }
             ? .changed("responses with X-Accel-Redirect become 501 if there is an internal location")
             : .unneeded("these headers only affect caching")
@@ -132,8 +132,8 @@ extension NginxDirectiveTable {
     private static let filter = "Apus has no WAF: keep nginx with ModSecurity behind Apus and proxy to it"
 
     /// Rules by directive prefix.
-    static let families: [(String, DirectiveRule)] = [
-        ("auth_jwt_", .structure), ("secure_link_", .structure), ("modsecurity_", .structure),
+    static let prefixRules: [(String, DirectiveRule)] = [
+        ("auth_jwt_", .handled), ("secure_link_", .handled), ("modsecurity_", .handled),
         ("access_by_lua", .refused("scripting is not supported: enforce access in the backend")),
         ("js_access", .refused("scripting is not supported: enforce access in the backend")),
         ("proxy_cache", on(.missing(cache))), ("proxy_no_cache", .missing(cache)), ("proxy_store", on(.missing(cache))),

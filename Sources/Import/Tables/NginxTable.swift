@@ -6,18 +6,18 @@ enum NginxDirectiveTable {
     static func rule(for name: String) -> DirectiveRule? {
         if let rule = rules[name] { return rule }
         // A module's many directives share a prefix.
-        return families.first { name.hasPrefix($0.0) }?.1
+        return prefixRules.first { name.hasPrefix($0.0) }?.1
     }
 
     /// Rules by exact directive name.
     static let rules: [String: DirectiveRule] =
-        Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
+        Dictionary(uniqueKeysWithValues: handled.map { ($0, .handled) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
-        .merging(different) { $1 }
+        .merging(differences) { $1 }
 
     /// Directives that have dedicated import code.
-    private static let structure = [
+    private static let handled = [
         "http", "server", "location", "upstream", "events", "stream", "if", "map", "geo", "set", "split_clients",
         "include",
         "return", "rewrite", "break", "listen", "server_name", "root", "alias", "index", "try_files", "default_type",
@@ -91,7 +91,7 @@ enum NginxDirectiveTable {
     ]
 
     private static let attempts = ValueConversion {
-        $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, ValueConversion.attemptMax))") : nil }
+        $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, ValueConversion.maxAttempts))") : nil }
     }
 
     /// The total size of all buffers.
@@ -102,12 +102,12 @@ enum NginxDirectiveTable {
         else {
             return nil
         }
-        return .text(UnitConverter.written(bytes: min(max(count * size, 1 << 10), 1 << 20)))
+        return .text(UnitConverter.formatted(bytes: min(max(count * size, 1 << 10), 1 << 20)))
     }
 
     /// The rules for the directives of an `upstream`.
     static let upstream: [String: DirectiveRule] = [
-        "server": .structure, "zone": .unneeded(shared), "state": .missing("list the backends under the pool"),
+        "server": .handled, "zone": .unneeded(shared), "state": .missing("list the backends under the pool"),
         "keepalive": .key(.pool, "keepalive", .number),
         "keepalive_timeout": .key(.pool, "timeouts.keepalive", .seconds), "keepalive_requests": .unneeded(connections),
         "keepalive_time": .unneeded(connections), "least_conn": .key(.pool, "algorithm", .always("least_connections")),
@@ -119,10 +119,10 @@ enum NginxDirectiveTable {
             "algorithm",
             ValueConversion { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
         ),
-        "hash": .structure, "sticky": .structure, "include": .structure,
+        "hash": .handled, "sticky": .handled, "include": .handled,
         "queue": .key(.pool, "queue.limit", .number),
         "ntlm": .changed("in all pools, an authenticated connection is pinned to its client"),
-        "resolver": .structure, "resolver_timeout": .structure,
+        "resolver": .handled, "resolver_timeout": .handled,
         "max_fails": .missing("move it to each server line and import again"),
         "check": .missing("add a health_check for the pool"),
     ]

@@ -8,7 +8,7 @@ enum DirectiveRule: Sendable {
     /// The value maps directly to an Apus key.
     case key(Owner, String, ValueConversion)
     /// Dedicated code imports the directive, as for `server` and `proxy_pass`.
-    case structure
+    case handled
     /// The directive has no effect on clients or backends, for the given reason.
     case unneeded(String)
     /// The directive is imported or built in, with the given difference.
@@ -26,29 +26,29 @@ enum DirectiveRule: Sendable {
     /// The string is the remedy.
     case refused(String)
     /// The rule depends on the directive's arguments.
-    case by(@Sendable ([String]) -> DirectiveRule)
+    case byArguments(@Sendable ([String]) -> DirectiveRule)
 
     /// The rule that applies to these arguments.
-    func chosen(for words: [String]) -> Self { if case .by(let choose) = self { choose(words) } else { self } }
+    func resolved(for words: [String]) -> Self { if case .byArguments(let choose) = self { choose(words) } else { self } }
 
     /// Uses `rule` if the first argument is in `words`, and `other` if not.
     static func with(_ words: Set<String>, _ rule: Self, else other: Self) -> Self {
-        .by { $0.first.map(words.contains) ?? false ? rule : other }
+        .byArguments { $0.first.map(words.contains) ?? false ? rule : other }
     }
 
     /// The remark for a directive, or nil if it is imported exactly.
     ///
     /// `rule`: Nil for an unknown directive. `words`: The arguments.
-    static func remark(_ rule: Self?, _ directive: String, _ words: [String], at place: FilePosition) -> ImportRemark? {
+    static func remark(_ rule: Self?, _ directive: String, _ words: [String], at position: FilePosition) -> ImportRemark? {
         switch rule {
-        case .structure, .key: nil
-        case .by(let choose): remark(choose(words), directive, words, at: place)
-        case .changed(let advice): ImportRemark(kind: .changed, place: place, directive: directive, advice: advice)
-        case .unneeded(let why): ImportRemark(kind: .unneeded, place: place, directive: directive, advice: why)
-        case .missing(let advice): ImportRemark(kind: .missing, place: place, directive: directive, advice: advice)
-        case .unserved(let advice): ImportRemark(kind: .unserved, place: place, directive: directive, advice: advice)
-        case .refused(let advice): ImportRemark(kind: .refused, place: place, directive: directive, advice: advice)
-        case nil: ImportRemark(kind: .missing, place: place, directive: directive, advice: "has no known equivalent")
+        case .handled, .key: nil
+        case .byArguments(let choose): remark(choose(words), directive, words, at: position)
+        case .changed(let advice): ImportRemark(kind: .changed, position: position, directive: directive, advice: advice)
+        case .unneeded(let why): ImportRemark(kind: .unneeded, position: position, directive: directive, advice: why)
+        case .missing(let advice): ImportRemark(kind: .missing, position: position, directive: directive, advice: advice)
+        case .unserved(let advice): ImportRemark(kind: .unserved, position: position, directive: directive, advice: advice)
+        case .refused(let advice): ImportRemark(kind: .refused, position: position, directive: directive, advice: advice)
+        case nil: ImportRemark(kind: .missing, position: position, directive: directive, advice: "has no known equivalent")
         }
     }
 
@@ -63,9 +63,9 @@ struct ValueConversion: Sendable {
     let value: @Sendable ([String]) -> Setting?
 
     /// The maximum number of attempts per request.
-    static let attemptMax = 5
+    static let maxAttempts = 5
     /// The remark for a source that allows more attempts.
-    static let attemptAdvice = "a request is tried \(attemptMax) times at most, the first one included"
+    static let attemptAdvice = "a request is tried \(maxAttempts) times at most, the first one included"
     /// The remark for HTTP/3, which needs a UDP port that the package does not open by default.
     static let http3Advice = "clients use HTTP/2 until you set http3: true for the listener"
 
@@ -74,14 +74,14 @@ struct ValueConversion: Sendable {
     static let number = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }
     /// An nginx duration, in seconds by default.
     static let seconds = Self {
-        UnitConverter.duration($0.joined(separator: " "), unit: 1_000).flatMap(UnitConverter.written)
+        UnitConverter.duration($0.joined(separator: " "), unit: 1_000).flatMap(UnitConverter.formatted)
     }
     /// An HAProxy duration, in milliseconds by default.
-    static let milliseconds = Self { UnitConverter.milliseconds($0.first ?? "").flatMap(UnitConverter.written) }
+    static let milliseconds = Self { UnitConverter.milliseconds($0.first ?? "").flatMap(UnitConverter.formatted) }
     /// A size; 0 means no limit.
     static let size = Self { words in
         UnitConverter.size(words.first ?? "").map {
-            $0 == 0 ? "unlimited" : .text(UnitConverter.written(bytes: $0))
+            $0 == 0 ? "unlimited" : .text(UnitConverter.formatted(bytes: $0))
         }
     }
 
@@ -123,7 +123,7 @@ enum UnitConverter {
     /// Formats a timeout, clamped to the range that Apus accepts.
     ///
     /// Returns nil for 0.
-    static func written(_ milliseconds: Int) -> Setting? {
+    static func formatted(_ milliseconds: Int) -> Setting? {
         let time = min(milliseconds, 86_400_000)
         guard time > 0 else { return nil }
         if time.isMultiple(of: 3_600_000) { return "\(time / 3_600_000)h" }
@@ -132,7 +132,7 @@ enum UnitConverter {
     }
 
     /// Formats any duration in the largest unit that gives a whole number.
-    static func long(_ seconds: Int) -> String {
+    static func formattedDuration(_ seconds: Int) -> String {
         for (unit, name) in [(86_400, "d"), (3_600, "h"), (60, "m")] where seconds > 0 && seconds.isMultiple(of: unit) {
             return "\(seconds / unit)\(name)"
         }
@@ -149,7 +149,7 @@ enum UnitConverter {
     }
 
     /// A size in the largest unit that gives a whole number.
-    static func written(bytes: Int) -> String {
+    static func formatted(bytes: Int) -> String {
         let units = ["B", "KiB", "MiB", "GiB"]
         var (size, unit) = (bytes, 0)
         while size > 0, size.isMultiple(of: 1 << 10), unit < units.count - 1 {

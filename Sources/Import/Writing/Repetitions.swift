@@ -19,12 +19,12 @@ struct YAMLAnchors {
         }
         for found in counted where found.count > 1 {
             let name = found.key.replacing("_", with: "-")
-            names.append((found.value, NameSanitizer.free(name, taken: names.map(\.name))))
+            names.append((found.value, NameSanitizer.unique(name, taken: names.map(\.name))))
         }
     }
 
     /// The anchor (`&name`) on a value's first use and the alias (`*name`) afterwards, or nil if it is not repeated.
-    mutating func mark(_ value: Setting) -> (text: String, isReference: Bool)? {
+    mutating func anchor(_ value: Setting) -> (text: String, isReference: Bool)? {
         guard let name = names.first(where: { $0.value == value })?.name else { return nil }
         return written.insert(name).inserted ? ("&\(name)", false) : ("*\(name)", true)
     }

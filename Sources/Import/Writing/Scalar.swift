@@ -5,9 +5,9 @@ enum YAMLScalar {
     /// Formats a string.
     ///
     /// `isInFlow` is true inside braces or brackets.
-    static func written(_ text: String, isInFlow: Bool) -> String {
+    static func formatted(_ text: String, isInFlow: Bool) -> String {
         if isPlain(text, isInFlow: isInFlow) { return text }
-        let isPrintable = text.unicodeScalars.allSatisfy(TextSanitizer.isHarmless)
+        let isPrintable = text.unicodeScalars.allSatisfy(TextSanitizer.isSafeToDisplay)
         if isPrintable, text.contains("\\") || text.contains("\"") {
             return "'" + text.replacing("'", with: "''") + "'"
         }
@@ -21,7 +21,7 @@ enum YAMLScalar {
         case "\n": "\\n"
         case "\t": "\\t"
         case "\r": "\\r"
-        case _ where TextSanitizer.isHarmless(scalar): String(scalar)
+        case _ where TextSanitizer.isSafeToDisplay(scalar): String(scalar)
         default: "\\U" + String(UInt64(scalar.value) + 0x1_0000_0000, radix: 16).dropFirst()
         }
     }

@@ -7,11 +7,11 @@ struct YAMLWriter {
     private static let commentWidth = 118
 
     private var text = ""
-    private var repetitions: YAMLAnchors
+    private var anchors: YAMLAnchors
 
     /// Renders a configuration and its comments.
     static func text(of site: ImportedConfig) -> String {
-        var writer = Self(repetitions: YAMLAnchors(site.writtenRoutes))
+        var writer = Self(anchors: YAMLAnchors(site.writtenRoutes))
         writer.comment(site.comments, indent: 0)
         if !site.comments.isEmpty { writer.text += "\n" }
         writer.text += "listeners:\n"
@@ -19,7 +19,7 @@ struct YAMLWriter {
         writer.text += "\npools:\n"
         for pool in site.pools {
             writer.comment(pool.comments, indent: 2)
-            writer.line(2, YAMLScalar.written(pool.name, isInFlow: false) + ":")
+            writer.line(2, YAMLScalar.formatted(pool.name, isInFlow: false) + ":")
             writer.entries(YAMLKeyOrder.sorted(pool.settings), indent: 4)
         }
         for entry in site.settings.entries {
@@ -38,7 +38,7 @@ struct YAMLWriter {
     private mutating func listener(_ index: Int, of listeners: [ImportedConfig.Listener]) {
         let listener = listeners[index]
         comment(listener.comments, indent: 2)
-        line(2, YAMLScalar.written(listener.name, isInFlow: false) + ":")
+        line(2, YAMLScalar.formatted(listener.name, isInFlow: false) + ":")
         var settings = listener.settings
         settings["address"] = .text(listener.address)
         if listener.kind != .http { settings["protocol"] = .text(listener.kind.rawValue) }
@@ -47,10 +47,10 @@ struct YAMLWriter {
             comment(route.comments, indent: 4)
             return entries(route.target, indent: 4)
         }
-        if let twin = listeners[..<index].first(where: { $0.hasRoutes(of: listener) }) {
+        if let twin = listeners[..<index].first(where: { $0.hasSameRoutes(of: listener) }) {
             return line(4, "routes: *\(Self.anchor(twin))")
         }
-        let hasTwin = listeners[(index + 1)...].contains { $0.hasRoutes(of: listener) }
+        let hasTwin = listeners[(index + 1)...].contains { $0.hasSameRoutes(of: listener) }
         line(4, hasTwin ? "routes: &\(Self.anchor(listener))" : "routes:")
         for route in listener.routes { self.route(route) }
     }
@@ -76,12 +76,12 @@ struct YAMLWriter {
     }
 
     private mutating func entry(_ key: String, _ value: Setting, indent: Int) {
-        var name = YAMLScalar.written(key, isInFlow: false) + ":"
-        if let mark = repetitions.mark(value) {
+        var name = YAMLScalar.formatted(key, isInFlow: false) + ":"
+        if let mark = anchors.anchor(value) {
             name += " " + mark.text
             if mark.isReference { return line(indent, name) }
         }
-        let flow = value.text.map { YAMLScalar.written($0, isInFlow: false) } ?? Self.flow(value)
+        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flow(value)
         let isList = key == "backends" && value.elements.count > 1
         if !isList && indent + name.count + flow.count < Self.width || value.text != nil {
             return line(indent, "\(name) \(flow)")
@@ -98,7 +98,7 @@ struct YAMLWriter {
     ///
     /// `isBlock` forces block style.
     private mutating func element(_ value: Setting, indent: Int, isBlock: Bool = false) {
-        let flow = value.text.map { YAMLScalar.written($0, isInFlow: false) } ?? Self.flow(value)
+        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flow(value)
         guard case .mapping(let settings) = value, isBlock || indent + flow.count >= Self.width else {
             return line(indent, "- \(flow)")
         }
@@ -112,11 +112,11 @@ struct YAMLWriter {
     /// Renders a value in flow style, on one line.
     static func flow(_ value: Setting) -> String {
         switch value {
-        case .text(let text): YAMLScalar.written(text, isInFlow: true)
+        case .text(let text): YAMLScalar.formatted(text, isInFlow: true)
         case .list(let elements): "[" + elements.map(flow).joined(separator: ", ") + "]"
         case .mapping(let settings):
             "{"
-                + YAMLKeyOrder.sorted(settings).entries.map { "\(YAMLScalar.written($0.key, isInFlow: true)): \(flow($0.value))" }
+                + YAMLKeyOrder.sorted(settings).entries.map { "\(YAMLScalar.formatted($0.key, isInFlow: true)): \(flow($0.value))" }
                 .joined(separator: ", ") + "}"
         }
     }
@@ -151,7 +151,7 @@ extension ImportedRoute {
 }
 
 extension ImportedConfig.Listener {
-    fileprivate func hasRoutes(of other: Self) -> Bool {
+    fileprivate func hasSameRoutes(of other: Self) -> Bool {
         kind == other.kind && routes.map(\.withoutComments) == other.routes.map(\.withoutComments)
     }
 }
@@ -161,7 +161,7 @@ extension ImportedConfig {
     ///
     /// Listeners with identical routes alias the first.
     fileprivate var writtenRoutes: [ImportedRoute] {
-        listeners.indices.filter { index in !listeners[..<index].contains { $0.hasRoutes(of: listeners[index]) } }
+        listeners.indices.filter { index in !listeners[..<index].contains { $0.hasSameRoutes(of: listeners[index]) } }
             .flatMap { listeners[$0].routes }
     }
 }

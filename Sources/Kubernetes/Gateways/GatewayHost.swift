@@ -5,15 +5,15 @@ struct GatewayHost: Hashable, Comparable, Sendable {
 
     init(_ text: String?) { self.text = text ?? "" }
 
-    var isAll: Bool { text.isEmpty }
+    var matchesAll: Bool { text.isEmpty }
 
     /// Whether this hostname matches every host that `other` matches.
     func covers(_ other: Self) -> Bool {
-        isAll || self == other || text.hasPrefix("*.") && other.text.hasSuffix(text.dropFirst())
+        matchesAll || self == other || text.hasPrefix("*.") && other.text.hasSuffix(text.dropFirst())
     }
 
     /// The hosts that both match, or nil if they do not overlap.
-    func common(with other: Self) -> Self? { covers(other) ? other : other.covers(self) ? self : nil }
+    func intersection(with other: Self) -> Self? { covers(other) ? other : other.covers(self) ? self : nil }
 
     static func < (one: Self, other: Self) -> Bool { one.text < other.text }
 }

@@ -7,17 +7,17 @@ struct GatewayListener {
     let spec: Gateway.Listener
     let host: GatewayHost
     /// The configured listener whose settings are copied, or nil for an unsupported protocol.
-    let model: String?
+    let template: String?
     /// The route kinds that the listener accepts.
     private(set) var kinds: [String] = []
     private(set) var certificates: [SuppliedCertificate] = []
     /// The reason why the listener is not accepted, if any.
-    private var refusal: GatewayError?
+    private var rejection: GatewayError?
     private var conflict: GatewayError?
-    private var wrongKind: GatewayError?
-    private var wrongCertificate: GatewayError?
+    private var routeKindError: GatewayError?
+    private var certificateError: GatewayError?
     /// The origins of the attached routes.
-    var attached: Set<String> = []
+    var attachedRoutes: Set<String> = []
 
     /// Validates a listener and checks for conflicts within its Gateway.
     ///
@@ -29,14 +29,14 @@ struct GatewayListener {
     init(
         _ spec: Gateway.Listener,
         of gateway: Gateway.Spec,
-        models: [IngressRouteBuilder.Listener],
+        templates: [IngressRouteBuilder.Listener],
         certificate: (ObjectReference) throws(GatewayError) -> SuppliedCertificate
     ) {
         (self.spec, host) = (spec, GatewayHost(spec.hostname))
-        model = spec.isHTTP ? models.first { $0.isSecure == spec.isSecure }?.name : nil
-        guard model != nil else {
+        template = spec.isHTTP ? templates.first { $0.isSecure == spec.isSecure }?.name : nil
+        guard template != nil else {
             let why = spec.isHTTP ? "the nodes have no listener for it" : "Apus serves HTTP and HTTPS"
-            refusal = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(why)")
+            rejection = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(why)")
             return
         }
         readKinds()
@@ -46,19 +46,19 @@ struct GatewayListener {
         } else if let other = others.first(where: { $0.hostname == spec.hostname }) {
             conflict = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
         }
-        refusal = conflict
-        if !host.isAll, !NameSyntax.isDomain(String(host.text.trimmingPrefix("*."))) {
-            refusal = GatewayError("UnsupportedValue", "invalid hostname")
+        rejection = conflict
+        if !host.matchesAll, !NameSyntax.isDomain(String(host.text.trimmingPrefix("*."))) {
+            rejection = GatewayError("UnsupportedValue", "invalid hostname")
         }
         guard spec.isSecure else { return }
         if gateway.tls?.frontend != nil || spec.tls?.frontendValidation != nil {
-            refusal = GatewayError("UnsupportedValue", "client certificate validation is not supported on Gateways")
+            rejection = GatewayError("UnsupportedValue", "client certificate validation is not supported on Gateways")
         }
         do throws(GatewayError) {
             for reference in spec.tls?.certificateRefs ?? [] { certificates.append(try certificate(reference)) }
             if certificates.isEmpty { throw GatewayError("InvalidCertificateRef", "certificateRefs is empty") }
         } catch {
-            wrongCertificate = error
+            certificateError = error
         }
     }
 
@@ -67,25 +67,25 @@ struct GatewayListener {
         let own = named.filter { $0.group ?? GatewayAPI.group == GatewayAPI.group }.map(\.kind)
         kinds = Self.routeKinds.filter { named.isEmpty || own.contains($0) }
         if own.count < named.count || !own.allSatisfy(Self.routeKinds.contains) {
-            wrongKind = GatewayError("InvalidRouteKinds", "Apus serves only the kinds HTTPRoute and GRPCRoute")
+            routeKindError = GatewayError("InvalidRouteKinds", "Apus serves only the kinds HTTPRoute and GRPCRoute")
         }
     }
 
-    var isAccepted: Bool { refusal == nil }
+    var isAccepted: Bool { rejection == nil }
 
     /// Whether the listener can serve requests once it has a port.
-    var canServe: Bool { refusal == nil && wrongCertificate == nil }
+    var canServe: Bool { rejection == nil && certificateError == nil }
 
     /// The listener's first validation error, if any.
-    var flaw: GatewayError? { refusal ?? wrongCertificate ?? wrongKind }
+    var validationError: GatewayError? { rejection ?? certificateError ?? routeKindError }
 
     /// Whether `allowedRoutes` admits a route of this kind and namespace.
-    func allows(_ kind: String, of namespace: String, in objects: KubernetesObjects, home: String) -> Bool {
+    func allows(_ kind: String, of namespace: String, in objects: KubernetesObjects, localNamespace: String) -> Bool {
         guard kinds.contains(kind) else { return false }
         let rule = spec.allowedRoutes?.namespaces
         switch rule?.from ?? "Same" {
         case "All": return true
-        case "Same": return namespace == home
+        case "Same": return namespace == localNamespace
         case "Selector":
             guard let object = objects.namespaces[namespace] else { return false }
             return rule?.selector?.selects(object.metadata.labels ?? [:]) == true
@@ -96,17 +96,17 @@ struct GatewayListener {
     /// The listener's status.
     ///
     /// `pendingReason` explains why it has no port yet.
-    func status(wait: GatewayError?) -> GatewayStatus.Listener {
-        let unusable = (refusal ?? wrongCertificate).map { GatewayError("Invalid", $0.message) }
+    func status(pendingReason: GatewayError?) -> GatewayStatus.Listener {
+        let unusable = (rejection ?? certificateError).map { GatewayError("Invalid", $0.message) }
         return GatewayStatus.Listener(
             name: spec.name,
             supportedKinds: kinds.map { .init(group: GatewayAPI.group, kind: $0) },
-            attachedRoutes: attached.count,
+            attachedRoutes: attachedRoutes.count,
             conditions: [
-                StatusCondition("Accepted", unless: refusal),
-                StatusCondition("Programmed", unless: unusable ?? wait),
-                StatusCondition("ResolvedRefs", unless: wrongCertificate ?? wrongKind),
-                StatusCondition("Conflicted", holds: conflict != nil, conflict ?? GatewayError("NoConflicts", "")),
+                StatusCondition("Accepted", unless: rejection),
+                StatusCondition("Programmed", unless: unusable ?? pendingReason),
+                StatusCondition("ResolvedRefs", unless: certificateError ?? routeKindError),
+                StatusCondition("Conflicted", isTrue: conflict != nil, conflict ?? GatewayError("NoConflicts", "")),
             ]
         )
     }

@@ -7,39 +7,39 @@ import FoundationEssentials
 /// One cluster member writes these Services. All nodes read them to learn which ports to open.
 struct GatewayServices {
     /// The label that names the template Service.
-    static let modelLabel = ObjectMetadata.ownLabelPrefix + "gateways-of"
+    static let templateLabel = ObjectMetadata.apusLabelPrefix + "gateways-of"
     /// The label with a hash of the written Service, because nodes decode only part of it.
-    private static let digestLabel = ObjectMetadata.ownLabelPrefix + "digest"
+    private static let digestLabel = ObjectMetadata.apusLabelPrefix + "digest"
     /// The delay before resending a request that had no effect.
-    private static let repetition = Duration.seconds(5)
+    private static let resendInterval = Duration.seconds(5)
 
     private let settings: GatewaySettings
-    private let model: ServiceObject?
+    private let template: ServiceObject?
     private let namespace: String
-    private let modelName: String
+    private let templateName: String
     /// The Gateway Services by name.
     private var services: [String: ServiceObject] = [:]
     /// Target ports by Service name and Service port.
-    private var targets: [String: [Int: Int]] = [:]
-    private var taken: Set<Int> = []
+    private var targetPorts: [String: [Int: Int]] = [:]
+    private var allocatedPorts: Set<Int> = []
     /// The API writes needed to reconcile the Services.
     private(set) var changes: [IngressReporter.Report] = []
 
     init(_ settings: GatewaySettings, in objects: KubernetesObjects) {
-        (self.settings, model) = (settings, objects.services[settings.service])
+        (self.settings, template) = (settings, objects.services[settings.service])
         namespace = String(settings.service.prefix { $0 != "/" })
-        modelName = String(settings.service.dropFirst(namespace.count + 1))
+        templateName = String(settings.service.dropFirst(namespace.count + 1))
         let own = objects.services.values.map(\.metadata).filter {
-            $0.labels?[Self.modelLabel] == modelName && $0.namespace == namespace
+            $0.labels?[Self.templateLabel] == templateName && $0.namespace == namespace
         }
         // If two writers allocated the same port, the older Service keeps it.
-        for metadata in own.sorted(by: { $0.age < $1.age }) {
+        for metadata in own.sorted(by: { $0.creationOrder < $1.creationOrder }) {
             services[metadata.name] = objects.services[metadata.key]
             for port in services[metadata.name]?.spec.ports ?? [] {
                 guard let number = port.port, let target = port.targetPort, settings.ports.contains(target),
-                    taken.insert(target).inserted
+                    allocatedPorts.insert(target).inserted
                 else { continue }
-                targets[metadata.name, default: [:]][number] = target
+                targetPorts[metadata.name, default: [:]][number] = target
             }
         }
     }
@@ -48,29 +48,29 @@ struct GatewayServices {
     ///
     /// It includes a hash of the UID, so other Gateways cannot force a collision.
     func name(for gateway: ObjectMetadata) -> String {
-        let words = "\(modelName)-\(gateway.name)".replacing(".", with: "-").prefix(46)
+        let words = "\(templateName)-\(gateway.name)".replacing(".", with: "-").prefix(46)
         return "\(words)-\(String(HashMixer.hash(gateway.uid ?? gateway.key), radix: 16))"
     }
 
     /// The current target port for each port of a Gateway.
-    func ports(of gateway: ObjectMetadata) -> [Int: Int] { targets[name(for: gateway)] ?? [:] }
+    func ports(of gateway: ObjectMetadata) -> [Int: Int] { targetPorts[name(for: gateway)] ?? [:] }
 
     func addresses(of gateway: ObjectMetadata) -> [String] { services[name(for: gateway)]?.addresses ?? [] }
 
     /// Reconciles a Gateway's Service with these ports.
     ///
     /// Returns the reason if it is not ready.
-    mutating func need(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayError? {
-        guard let model, model.spec.selector != nil else {
+    mutating func reconcile(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayError? {
+        guard let template, template.spec.selector != nil else {
             return GatewayError("NoResources", "the Service \(settings.service) is missing or has no selector")
         }
         let (name, present) = (name(for: gateway), self.ports(of: gateway))
         var wanted: [Int: Int] = [:]
-        for port in ports.sorted() { wanted[port] = present[port] ?? takePort(for: "\(name) \(port)") }
+        for port in ports.sorted() { wanted[port] = present[port] ?? allocatePort(for: "\(name) \(port)") }
         guard wanted.count == ports.count else {
             return GatewayError("NoResources", "all \(settings.ports.count) ports of the nodes are in use")
         }
-        write(name, wanted, for: gateway, like: model)
+        write(name, wanted, for: gateway, like: template)
         guard ports.allSatisfy({ present[$0] != nil }) else {
             return GatewayError("Pending", "the Service \(namespace)/\(name) is not updated yet")
         }
@@ -83,18 +83,18 @@ struct GatewayServices {
         for name in Set(services.keys).subtracting(gateways.map(name(for:))).sorted() {
             let path = "\(ServiceObject.path(in: namespace))/\(name)"
             let options = ["preconditions": ["uid": services[name]?.metadata.uid]]
-            changes.append(.init(id: path, method: "DELETE", path: path, body: options, repetition: Self.repetition))
+            changes.append(.init(id: path, method: "DELETE", path: path, body: options, resendInterval: Self.resendInterval))
         }
     }
 
     /// Allocates a port, starting at a hash so that a just-released port is rarely reused for another Gateway.
-    private mutating func takePort(for text: String) -> Int? {
+    private mutating func allocatePort(for text: String) -> Int? {
         let all = settings.ports
         let start = Int(HashMixer.hash(text) % UInt64(all.count))
-        let free = (0..<all.count).lazy.map { all.lowerBound + (start + $0) % all.count }.first { [taken] in
-            !taken.contains($0)
+        let free = (0..<all.count).lazy.map { all.lowerBound + (start + $0) % all.count }.first { [allocatedPorts] in
+            !allocatedPorts.contains($0)
         }
-        if let free { taken.insert(free) }
+        if let free { allocatedPorts.insert(free) }
         return free
     }
 
@@ -118,21 +118,21 @@ struct GatewayServices {
         _ name: String,
         _ ports: [Int: Int],
         for gateway: ObjectMetadata,
-        like model: ServiceObject
+        like template: ServiceObject
     ) {
-        var spec = model.spec
+        var spec = template.spec
         (spec.clusterIP, spec.externalIPs, spec.ipFamilies) = (nil, nil, nil)
         spec.ports = ports.sorted { $0.key < $1.key }.map {
             NamedPort(name: "port-\($0.key)", port: $0.key, protocol: "TCP", targetPort: $0.value)
         }
         // The Service is garbage collected when Apus is uninstalled. An owner must be in the same namespace.
-        let owner = ["apiVersion": "v1", "kind": "Service", "name": modelName, "uid": model.metadata.uid]
+        let owner = ["apiVersion": "v1", "kind": "Service", "name": templateName, "uid": template.metadata.uid]
         var annotations = settings.annotations
-        annotations[ObjectMetadata.ownLabelPrefix + "gateway"] = gateway.key
+        annotations[ObjectMetadata.apusLabelPrefix + "gateway"] = gateway.key
         var service = ServiceManifest(
             metadata: .init(
                 name: name,
-                labels: [Self.modelLabel: modelName],
+                labels: [Self.templateLabel: templateName],
                 annotations: annotations,
                 ownerReferences: [owner]
             ),
@@ -151,7 +151,7 @@ struct GatewayServices {
                 method: present == nil ? "POST" : "PATCH",
                 path: ServiceObject.path(in: namespace) + (present == nil ? "" : "/\(name)"),
                 body: service,
-                repetition: Self.repetition
+                resendInterval: Self.resendInterval
             )
         )
     }

@@ -15,9 +15,9 @@ struct GatewayTranslator: Sendable {
     /// It is a class so that successive caches share it.
     private final class Translated: Sendable {
         let route: ServedRoute
-        let site: GatewayRouteBuilder.Outcome
+        let translation: GatewayRouteBuilder.Outcome
 
-        init(_ route: ServedRoute, _ site: GatewayRouteBuilder.Outcome) { (self.route, self.site) = (route, site) }
+        init(_ route: ServedRoute, _ translation: GatewayRouteBuilder.Outcome) { (self.route, self.translation) = (route, translation) }
     }
 
     /// The `supportedFeatures` of the GatewayClass status, in alphabetical order.
@@ -35,9 +35,9 @@ struct GatewayTranslator: Sendable {
     private let settings: GatewaySettings
     private let checks: IngressController.Validators
     /// Cached translations by route origin.
-    private var known: [String: Translated] = [:]
+    private var translatedRoutes: [String: Translated] = [:]
     /// Caches whether each referenced certificate is usable.
-    private var usable: [SuppliedCertificate: Bool] = [:]
+    private var certificateValidity: [SuppliedCertificate: Bool] = [:]
 
     /// Returns nil if Gateway API is disabled.
     init?(_ source: KubernetesSource, checks: IngressController.Validators) {
@@ -54,14 +54,14 @@ struct GatewayTranslator: Sendable {
         let classes = objects.gatewayClasses.filter { $0.value.spec.controllerName == settings.controller }
         for own in classes.values.sorted(by: { $0.metadata.name < $1.metadata.name }) {
             let status = GatewayClassStatus(
-                conditions: [StatusCondition("Accepted", unless: own.spec.refusal)],
+                conditions: [StatusCondition("Accepted", unless: own.spec.rejection)],
                 supportedFeatures: Self.features.map { .init(name: $0) }
             )
             outcome.writes.append(StatusWrite<GatewayClass>(status, of: own.metadata, by: settings.controller))
         }
         var services = GatewayServices(settings, in: objects)
         let gateways = self.gateways(of: classes, in: objects, grants, models: listeners)
-        for gateway in gateways { gateway.takePorts(from: &services) }
+        for gateway in gateways { gateway.allocatePorts(from: &services) }
         // A Gateway keeps its address while it is invalid or its class is missing.
         let kept = objects.gateways.values.filter { gateway in
             classes[gateway.spec.gatewayClassName] != nil
@@ -71,8 +71,8 @@ struct GatewayTranslator: Sendable {
         let byKey = Dictionary(gateways.map { ($0.object.metadata.key, $0) }) { first, _ in first }
         translateRoutes(in: objects, grants, for: byKey, into: &outcome)
         for gateway in gateways {
-            outcome.added.parts.append(gateway.part)
-            outcome.added.faults += gateway.faults
+            outcome.added.fragments.append(gateway.fragment)
+            outcome.added.diagnostics += gateway.diagnostics
             outcome.writes.append(
                 StatusWrite<Gateway>(gateway.status, of: gateway.object.metadata, by: settings.controller)
             )
@@ -90,16 +90,16 @@ struct GatewayTranslator: Sendable {
         _ grants: ReferenceGrantIndex,
         models: [IngressRouteBuilder.Listener]
     ) -> [ServedGateway] {
-        let (remembered, checks) = (usable, checks)
-        var usable: [SuppliedCertificate: Bool] = [:]
-        func certificate(_ reference: ObjectReference, from home: String) throws(GatewayError) -> SuppliedCertificate {
+        let (remembered, checks) = (certificateValidity, checks)
+        var certificateValidity: [SuppliedCertificate: Bool] = [:]
+        func certificate(_ reference: ObjectReference, from localNamespace: String) throws(GatewayError) -> SuppliedCertificate {
             guard reference.isOf(kind: "Secret") else {
                 throw GatewayError("InvalidCertificateRef", "the certificate \(reference.name) is not a Secret")
             }
-            let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: home)
+            let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: localNamespace)
             if let certificate = objects.secrets[key]?.certificate {
-                usable[certificate] = usable[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
-                if usable[certificate] == true { return certificate }
+                certificateValidity[certificate] = certificateValidity[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
+                if certificateValidity[certificate] == true { return certificate }
             }
             throw GatewayError(
                 "InvalidCertificateRef",
@@ -107,19 +107,19 @@ struct GatewayTranslator: Sendable {
             )
         }
         var gateways: [ServedGateway] = []
-        for object in objects.gateways.values.sorted(by: { $0.metadata.age < $1.metadata.age }) {
+        for object in objects.gateways.values.sorted(by: { $0.metadata.creationOrder < $1.metadata.creationOrder }) {
             guard let own = classes[object.spec.gatewayClassName],
-                source.serves(namespace: object.metadata.home, in: objects)
+                source.serves(namespace: object.metadata.effectiveNamespace, in: objects)
             else { continue }
             let listeners = object.spec.listeners.map { spec in
-                GatewayListener(spec, of: object.spec, models: models) { reference throws(GatewayError) in
-                    try certificate(reference, from: object.metadata.home)
+                GatewayListener(spec, of: object.spec, templates: models) { reference throws(GatewayError) in
+                    try certificate(reference, from: object.metadata.effectiveNamespace)
                 }
             }
-            let refusal = own.spec.refusal ?? object.spec.refusal(by: settings)
-            gateways.append(ServedGateway(object, refusal: refusal, listeners: listeners))
+            let rejection = own.spec.rejection ?? object.spec.rejection(by: settings)
+            gateways.append(ServedGateway(object, rejection: rejection, listeners: listeners))
         }
-        self.usable = usable
+        self.certificateValidity = certificateValidity
         return gateways
     }
 
@@ -131,23 +131,23 @@ struct GatewayTranslator: Sendable {
         for gateways: [String: ServedGateway],
         into outcome: inout Outcome
     ) {
-        let remembered = known
-        known = Dictionary(minimumCapacity: remembered.count)
+        let remembered = translatedRoutes
+        translatedRoutes = Dictionary(minimumCapacity: remembered.count)
         let all =
             objects.httpRoutes.values.map { (route: ServedRoute($0), status: $0.status) }
             + objects.grpcRoutes.values.map { (route: ServedRoute($0), status: $0.status) }
         let ages = all.map { ($0.route.metadata.creationTimestamp ?? "", $0.route.metadata.key, $0.route.kind) }
         for index in all.indices.sorted(by: { ages[$0] < ages[$1] }) {
             var route = all[index].route
-            guard source.serves(namespace: route.metadata.home, in: objects) else { continue }
+            guard source.serves(namespace: route.metadata.effectiveNamespace, in: objects) else { continue }
             let parents = Self.attach(&route, to: gateways, in: objects)
             var status = RouteStatus(parents: [])
             if !parents.isEmpty {
-                route.lookUp(in: objects, by: grants)
+                route.resolveBackends(in: objects, by: grants)
                 let translated =
                     remembered[route.origin].flatMap { $0.route == route ? $0 : nil }
                     ?? Translated(route, GatewayRouteBuilder(route, checkRegex: checks.regex).translate())
-                known[route.origin] = translated
+                translatedRoutes[route.origin] = translated
                 status.parents = add(translated, with: parents, to: &outcome)
             } else if all[index].status?.parents.contains(where: { $0.controllerName == settings.controller }) != true {
                 continue
@@ -165,7 +165,7 @@ struct GatewayTranslator: Sendable {
         var reference: ObjectReference
         var gateway: ServedGateway
         var attachments: [ServedGateway.Attachment] = []
-        var refusal: GatewayError?
+        var rejection: GatewayError?
     }
 
     /// Attaches a route to listeners.
@@ -180,15 +180,15 @@ struct GatewayTranslator: Sendable {
     {
         var parents: [Parent] = []
         for reference in route.spec.parentRefs ?? [] where reference.isOf(kind: Gateway.name, group: GatewayAPI.group) {
-            guard let gateway = gateways[reference.key(from: route.metadata.home)] else { continue }
+            guard let gateway = gateways[reference.key(from: route.metadata.effectiveNamespace)] else { continue }
             var parent = Parent(reference: reference, gateway: gateway)
             do throws(GatewayError) {
                 parent.attachments = try gateway.attachments(of: route, by: reference, in: objects)
             } catch {
-                parent.refusal = error
+                parent.rejection = error
             }
             for attachment in parent.attachments where !attachment.hosts.isEmpty {
-                if let port = attachment.port { route.places[port, default: []].formUnion(attachment.hosts) }
+                if let port = attachment.port { route.hostsByPort[port, default: []].formUnion(attachment.hosts) }
             }
             parents.append(parent)
         }
@@ -201,28 +201,28 @@ struct GatewayTranslator: Sendable {
     private func add(_ translated: Translated, with parents: [Parent], to outcome: inout Outcome)
         -> [RouteStatus.Parent]
     {
-        let (route, site) = (translated.route, translated.site)
-        if !route.places.isEmpty { outcome.added.parts.append(site.part) }
-        outcome.added.ports += site.ports
+        let (route, translation) = (translated.route, translated.translation)
+        if !route.hostsByPort.isEmpty { outcome.added.fragments.append(translation.fragment) }
+        outcome.added.ports += translation.ports
         let unresolved = route.unresolved
-        let flaws = parents.map { (path: "gateway \($0.reference.name)", flaw: $0.refusal) } + [("", unresolved)]
-        outcome.added.faults +=
-            site.faults
-            + flaws.compactMap { path, flaw in
-                flaw.map { FragmentError(origin: route.origin, path: path, message: $0.message) }
+        let validationErrors = parents.map { (path: "gateway \($0.reference.name)", flaw: $0.rejection) } + [("", unresolved)]
+        outcome.added.diagnostics +=
+            translation.diagnostics
+            + validationErrors.compactMap { path, validationError in
+                validationError.map { FragmentError(origin: route.origin, path: path, message: $0.message) }
             }
-        let dropped = site.dropped.isEmpty ? nil : site.dropped.joined(separator: "; ")
-        let isLost = site.dropped.count == route.spec.rules?.count
+        let dropped = translation.dropped.isEmpty ? nil : translation.dropped.joined(separator: "; ")
+        let allRulesDropped = translation.dropped.count == route.spec.rules?.count
         return parents.map { parent in
-            let refusal = parent.refusal ?? (isLost ? dropped.map(GatewayError.unsupported) : nil)
+            let rejection = parent.rejection ?? (allRulesDropped ? dropped.map(GatewayError.unsupported) : nil)
             var conditions = [
-                StatusCondition("Accepted", unless: refusal), StatusCondition("ResolvedRefs", unless: unresolved),
+                StatusCondition("Accepted", unless: rejection), StatusCondition("ResolvedRefs", unless: unresolved),
             ]
-            if refusal == nil {
-                parent.gateway.count(route, at: parent.attachments)
+            if rejection == nil {
+                parent.gateway.recordAccepted(route, at: parent.attachments)
                 if let dropped {
                     conditions.append(
-                        StatusCondition("PartiallyInvalid", holds: true, .unsupported("Dropped Rule \(dropped)"))
+                        StatusCondition("PartiallyInvalid", isTrue: true, .unsupported("Dropped Rule \(dropped)"))
                     )
                 }
             }
@@ -236,7 +236,7 @@ struct GatewayTranslator: Sendable {
 }
 
 extension GatewayClass.Spec {
-    fileprivate var refusal: GatewayError? {
+    fileprivate var rejection: GatewayError? {
         parametersRef.map { _ in GatewayError("InvalidParameters", "parametersRef is not supported on a GatewayClass") }
     }
 }
@@ -245,7 +245,7 @@ extension Gateway.Spec {
     /// The reason to reject the Gateway, if any.
     ///
     /// Ignoring its annotations could make an internal Gateway public.
-    fileprivate func refusal(by settings: GatewaySettings) -> GatewayError? {
+    fileprivate func rejection(by settings: GatewaySettings) -> GatewayError? {
         guard infrastructure?.parametersRef == nil else {
             return GatewayError("InvalidParameters", "parametersRef is not supported on a Gateway")
         }

@@ -3,18 +3,18 @@ import ApusConfiguration
 /// Translates the filters and timeouts of a rule.
 extension GatewayRouteBuilder {
     /// The maximum timeout in milliseconds, also used for "no timeout".
-    private static let timeoutMax = 86_400_000
+    private static let maxTimeout = 86_400_000
     /// Long timeouts for gRPC: a GRPCRoute cannot set any, calls have deadlines, and streams are often idle.
-    private static let callTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
+    private static let grpcTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
 
     /// Translates everything in a rule except its matches.
-    func actions(of written: RouteSpec.Rule) throws(GatewayError) -> Rule {
-        let backends = (written.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
+    func actions(of spec: RouteSpec.Rule) throws(GatewayError) -> Rule {
+        let backends = (spec.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
         let common = backends.first?.filters ?? []
         guard backends.allSatisfy({ $0.filters ?? [] == common }) else {
             throw .unsupported("its backends have different filters; give all of them the same, or none")
         }
-        let filters = (written.filters ?? []) + common
+        let filters = (spec.filters ?? []) + common
         let known = [
             "RequestHeaderModifier", "ResponseHeaderModifier", "RequestRedirect", "URLRewrite", "RequestMirror", "CORS",
         ]
@@ -22,64 +22,64 @@ extension GatewayRouteBuilder {
             throw .unsupported("unsupported filter type \(other.type)")
         }
         var rule = Rule()
-        rule.keys["response_headers"] = try Self.changes(filters.compactMap(\.responseHeaderModifier))
-        if let cors = filters.compactMap(\.cors).last { Self.allow(cors, in: &rule) }
+        rule.keys["response_headers"] = try Self.headerChanges(filters.compactMap(\.responseHeaderModifier))
+        if let cors = filters.compactMap(\.cors).last { Self.applyCORS(cors, in: &rule) }
         if let redirect = filters.compactMap(\.requestRedirect).first {
-            try Self.expectText(redirect)
+            try Self.requireLiteral(redirect)
             rule.redirect = redirect
             return rule
         }
-        lead(&rule, to: backends)
+        forward(&rule, to: backends)
         guard rule.keys["respond"] == nil else { return rule }
-        rule.keys["request_headers"] = try Self.changes(filters.compactMap(\.requestHeaderModifier))
+        rule.keys["request_headers"] = try Self.headerChanges(filters.compactMap(\.requestHeaderModifier))
         for rewrite in filters.compactMap(\.urlRewrite) {
-            try Self.expectText(rewrite)
+            try Self.requireLiteral(rewrite)
             if let host = rewrite.hostname { rule.keys["rewrite.host"] = .text(host) }
             guard let (key, path) = rewrite.path?.entry else { continue }
             (rule.keys["rewrite.path"], rule.keys["rewrite.path_prefix"]) = (nil, nil)
             rule.keys[["rewrite", key]] = path
         }
         for mirror in filters.compactMap(\.requestMirror) { add(mirror, to: &rule) }
-        rule.keys["timeouts"] = route.isGRPC ? Self.callTimeouts : try written.timeouts.flatMap(Self.timeouts)
-        if written.retry != nil { rule.lost.append("retry has no effect; the pool's default retries apply") }
-        if written.sessionPersistence != nil { rule.lost.append("sessionPersistence has no effect") }
+        rule.keys["timeouts"] = route.isGRPC ? Self.grpcTimeouts : try spec.timeouts.flatMap(Self.timeouts)
+        if spec.retry != nil { rule.warnings.append("retry has no effect; the pool's default retries apply") }
+        if spec.sessionPersistence != nil { rule.warnings.append("sessionPersistence has no effect") }
         return rule
     }
 
     /// Rejects a string that Apus would expand as a template, because values from objects must stay literal.
-    private static func expectText(_ text: String?) throws(GatewayError) {
-        guard let text, Template(text).hasValues else { return }
+    private static func requireLiteral(_ text: String?) throws(GatewayError) {
+        guard let text, Template(text).hasVariables else { return }
         throw .unsupported("values must not contain ${} variables")
     }
 
-    private static func expectText(_ destination: RouteSpec.Destination) throws(GatewayError) {
-        try expectText(destination.hostname)
-        try expectText(destination.path?.entry?.value.text)
+    private static func requireLiteral(_ destination: RouteSpec.Destination) throws(GatewayError) {
+        try requireLiteral(destination.hostname)
+        try requireLiteral(destination.path?.entry?.value.text)
     }
 
     /// Merges header modifier filters in order.
-    private static func changes(_ filters: [RouteSpec.HeaderModifier]) throws(GatewayError) -> Setting? {
+    private static func headerChanges(_ filters: [RouteSpec.HeaderModifier]) throws(GatewayError) -> Setting? {
         // For each header: whether existing values are dropped, and the values to add.
-        var fields: [String: (isDropped: Bool, values: [Setting])] = [:]
+        var headers: [String: (isDropped: Bool, values: [Setting])] = [:]
         for filter in filters {
-            for field in (filter.set ?? []) + (filter.add ?? []) { try expectText(field.value) }
-            for name in filter.remove ?? [] { fields[name.lowercased()] = (true, []) }
+            for header in (filter.set ?? []) + (filter.add ?? []) { try requireLiteral(header.value) }
+            for name in filter.remove ?? [] { headers[name.lowercased()] = (true, []) }
             // If a name is set more than once, the first value wins.
-            for field in (filter.set ?? []).reversed() {
-                fields[field.name.lowercased()] = (true, [.text(field.value)])
+            for header in (filter.set ?? []).reversed() {
+                headers[header.name.lowercased()] = (true, [.text(header.value)])
             }
-            for field in filter.add ?? [] {
-                fields[field.name.lowercased(), default: (false, [])].values.append(.text(field.value))
+            for header in filter.add ?? [] {
+                headers[header.name.lowercased(), default: (false, [])].values.append(.text(header.value))
             }
         }
         // In an Apus configuration, `*` means all headers.
-        guard fields["*"] == nil else { throw .unsupported("* is not a supported header name") }
+        guard headers["*"] == nil else { throw .unsupported("* is not a supported header name") }
         var changes = Settings()
-        for (name, field) in fields.sorted(by: { $0.key < $1.key }) {
-            if field.values.isEmpty {
+        for (name, header) in headers.sorted(by: { $0.key < $1.key }) {
+            if header.values.isEmpty {
                 changes.append([.text(name)], to: ["remove"])
             } else {
-                changes[[field.isDropped ? "set" : "add", name]] = .list(field.values)
+                changes[[header.isDropped ? "set" : "add", name]] = .list(header.values)
             }
         }
         return changes.isEmpty ? nil : .mapping(changes)
@@ -102,34 +102,34 @@ extension GatewayRouteBuilder {
     }
 
     private func add(_ mirror: RouteSpec.Mirror, to rule: inout Rule) {
-        let part = Int(mirror.fraction?.numerator ?? mirror.percent ?? 100)
-        let whole = max(1, Int(mirror.fraction?.denominator ?? 100))
-        guard part > 0 else { return }
-        guard rule.keys["mirror"] == nil else { return rule.lost.append("only the first mirror is used") }
+        let numerator = Int(mirror.fraction?.numerator ?? mirror.percent ?? 100)
+        let denominator = max(1, Int(mirror.fraction?.denominator ?? 100))
+        guard numerator > 0 else { return }
+        guard rule.keys["mirror"] == nil else { return rule.warnings.append("only the first mirror is used") }
         guard let pool = addPool(for: mirror.backendRef, to: &rule) else { return }
-        rule.keys["mirror"] = ["pool": .text(pool), "percent": "\(max(1, (100 * part + whole / 2) / whole))"]
+        rule.keys["mirror"] = ["pool": .text(pool), "percent": "\(max(1, (100 * numerator + denominator / 2) / denominator))"]
     }
 
     /// Translates timeouts.
     ///
     /// The shorter of the two limits the wait for the response to start.
-    private static func timeouts(_ written: RouteSpec.Timeouts) throws(GatewayError) -> Setting? {
+    private static func timeouts(_ spec: RouteSpec.Timeouts) throws(GatewayError) -> Setting? {
         var limits: [Int] = []
-        for text in [written.request, written.backendRequest].compactMap(\.self) {
+        for text in [spec.request, spec.backendRequest].compactMap(\.self) {
             guard text.wholeMatch(of: #/(?:[0-9]{1,5}(?:h|ms|m|s)){1,4}/#) != nil else {
                 throw .unsupported("invalid timeout; use a duration such as 10s")
             }
             let units: [Substring: Int] = ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]
             let sum = text.matches(of: #/([0-9]+)([a-z]+)/#).reduce(0) { $0 + (Int($1.1) ?? 0) * (units[$1.2] ?? 0) }
-            limits.append(sum == 0 ? timeoutMax : min(sum, timeoutMax))
+            limits.append(sum == 0 ? maxTimeout : min(sum, maxTimeout))
         }
         guard let limit = limits.min() else { return nil }
         let isLong = Duration.milliseconds(limit) > Pool.Timeouts.defaults.idle
         return isLong ? ["response": "\(limit)ms", "idle": "\(limit)ms"] : ["response": "\(limit)ms"]
     }
 
-    private static func allow(_ written: RouteSpec.CORS, in rule: inout Rule) {
-        guard let origins = written.allowOrigins, !origins.isEmpty else { return }
+    private static func applyCORS(_ spec: RouteSpec.CORS, in rule: inout Rule) {
+        guard let origins = spec.allowOrigins, !origins.isEmpty else { return }
         var cors = Settings()
         // Without a list, Apus allows everything, but Gateway API allows only CORS-safelisted values.
         func add(_ key: String, _ named: [String]?, otherwise usual: [String]) {
@@ -137,23 +137,23 @@ extension GatewayRouteBuilder {
             if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
         }
         add("origins", origins, otherwise: [])
-        add("methods", written.allowMethods, otherwise: ["GET", "HEAD", "POST"])
-        add("headers", written.allowHeaders, otherwise: ["Accept"])
-        add("expose_headers", written.exposeHeaders, otherwise: [])
-        if written.exposeHeaders?.contains("*") == true {
-            rule.lost.append("exposeHeaders has no effect with *; list the headers")
+        add("methods", spec.allowMethods, otherwise: ["GET", "HEAD", "POST"])
+        add("headers", spec.allowHeaders, otherwise: ["Accept"])
+        add("expose_headers", spec.exposeHeaders, otherwise: [])
+        if spec.exposeHeaders?.contains("*") == true {
+            rule.warnings.append("exposeHeaders has no effect with *; list the headers")
         }
         if cors["origins"] == nil {
             cors["origins"] = "*"
-            if written.allowCredentials == true {
-                rule.lost.append(
+            if spec.allowCredentials == true {
+                rule.warnings.append(
                     "allowCredentials has no effect with the origin *: any site could impersonate its visitors"
                 )
             }
-        } else if written.allowCredentials == true {
+        } else if spec.allowCredentials == true {
             cors["credentials"] = "true"
         }
-        cors["max_age"] = "\(min(written.maxAge ?? 5, 7 * 86_400))s"
+        cors["max_age"] = "\(min(spec.maxAge ?? 5, 7 * 86_400))s"
         rule.keys["cors"] = .mapping(cors)
     }
 }

@@ -3,23 +3,23 @@ import ApusConfiguration
 /// Translates the matches of a rule.
 extension GatewayRouteBuilder {
     /// The keys of `match`, without the hosts.
-    func conditions(of written: RouteSpec.Match) throws(GatewayError) -> Settings {
+    func conditions(of spec: RouteSpec.Match) throws(GatewayError) -> Settings {
         var match = Settings()
-        if case .call(let call) = written.method {
+        if case .call(let call) = spec.method {
             try addPath(of: call, to: &match)
         } else {
-            let type = written.path?.type ?? "PathPrefix"
+            let type = spec.path?.type ?? "PathPrefix"
             let keys = ["Exact": "path", "PathPrefix": "path_prefix", "RegularExpression": "path_regex"]
             guard let key = keys[type] else { throw Self.unknown(type) }
-            match[key] = .text(written.path?.value ?? "/")
+            match[key] = .text(spec.path?.value ?? "/")
         }
-        if case .http(let name) = written.method { match["methods"] = .text(name) }
-        for (key, comparisons) in [("headers", written.headers), ("query", written.queryParams)] {
+        if case .http(let name) = spec.method { match["methods"] = .text(name) }
+        for (key, comparisons) in [("headers", spec.headers), ("query", spec.queryParams)] {
             for comparison in comparisons ?? [] {
                 let name = key == "headers" ? comparison.name?.lowercased() ?? "" : comparison.name ?? ""
                 // If a name has several conditions, the first wins.
                 guard match[[key, name]] == nil else { continue }
-                let test = try Self.isExpression(comparison.type) ? "regex" : "exact"
+                let test = try Self.isRegex(comparison.type) ? "regex" : "exact"
                 match[[key, name, test]] = .text(comparison.value ?? "")
             }
         }
@@ -28,19 +28,19 @@ extension GatewayRouteBuilder {
 
     /// Translates a gRPC method match into a match on the path `/SERVICE/METHOD`.
     private func addPath(of call: RouteSpec.GRPCMethod, to match: inout Settings) throws(GatewayError) {
-        if try Self.isExpression(call.type) {
+        if try Self.isRegex(call.type) {
             match["path_regex"] = "/(?:\(call.service ?? "[^/]+"))/(?:\(call.method ?? "[^/]+"))"
         } else if let service = call.service {
             match[call.method == nil ? "path_prefix" : "path"] = "/\(service)\(call.method.map { "/\($0)" } ?? "")"
         } else {
-            let expression = "/[^/]+/\(call.method.map(Pattern.escaped) ?? "[^/]+")"
-            match["path_regex"] = .text(expression)
+            let regex = "/[^/]+/\(call.method.map(Pattern.escaped) ?? "[^/]+")"
+            match["path_regex"] = .text(regex)
             // Rank this after rules that name a service and before catch-all rules.
-            writtenPaths[expression] = "*"
+            writtenPaths[regex] = "*"
         }
     }
 
-    private static func isExpression(_ type: String?) throws(GatewayError) -> Bool {
+    private static func isRegex(_ type: String?) throws(GatewayError) -> Bool {
         guard let type, type != "Exact" else { return false }
         guard type == "RegularExpression" else { throw unknown(type) }
         return true

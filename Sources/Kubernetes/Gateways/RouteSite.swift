@@ -5,8 +5,8 @@ import ApusConfiguration
 /// An invalid rule responds with 500, so that its requests do not fall through to a broader rule.
 final class GatewayRouteBuilder {
     struct Outcome: Sendable {
-        var part: ConfigurationFragment
-        var faults: [FragmentError]
+        var fragment: ConfigurationFragment
+        var diagnostics: [FragmentError]
         /// The Service ports whose endpoints the pools need.
         var ports: [ServicePort]
         /// The error message for each dropped rule.
@@ -22,11 +22,11 @@ final class GatewayRouteBuilder {
         /// The backends by pool name.
         var backends: [String: ServedRoute.Backend] = [:]
         /// Warnings about ignored features.
-        var lost: [String] = []
+        var warnings: [String] = []
     }
 
     /// A placeholder listener used to validate rules.
-    private static let trialPort = ServedGateway.Port(listener: "trial", model: "trial", isSecure: false, number: 80)
+    private static let validationPort = ServedGateway.Port(listener: "trial", template: "trial", isSecure: false, number: 80)
 
     let route: ServedRoute
     /// See ``ConfigurationPart/writtenPaths``.
@@ -46,31 +46,31 @@ final class GatewayRouteBuilder {
     var failureStatus: Setting { route.isGRPC ? 503 : 500 }
 
     func translate() -> Outcome {
-        var (rules, dropped, faults) = ([Rule](), [String](), [FragmentError]())
-        for (index, written) in (route.spec.rules ?? []).enumerated() {
-            let (rule, problem) = checked(written)
-            let place = "spec.rules[\(index)]"
+        var (rules, dropped, diagnostics) = ([Rule](), [String](), [FragmentError]())
+        for (index, spec) in (route.spec.rules ?? []).enumerated() {
+            let (rule, problem) = validated(spec)
+            let specPath = "spec.rules[\(index)]"
             rules.append(rule)
-            faults += rule.lost.map { FragmentError(origin: route.origin, path: place, message: $0, isWarning: true) }
+            diagnostics += rule.warnings.map { FragmentError(origin: route.origin, path: specPath, message: $0, isWarning: true) }
             guard let problem else { continue }
-            dropped.append("\(place): \(problem)")
-            faults.append(FragmentError(origin: route.origin, path: place, message: problem))
+            dropped.append("\(specPath): \(problem)")
+            diagnostics.append(FragmentError(origin: route.origin, path: specPath, message: problem))
         }
-        let part = part(of: route.places.isEmpty ? [] : rules, at: route.places)
-        let ports = route.places.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
-        return Outcome(part: part, faults: faults, ports: ports, dropped: dropped)
+        let fragment = fragment(of: route.hostsByPort.isEmpty ? [] : rules, at: route.hostsByPort)
+        let ports = route.hostsByPort.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
+        return Outcome(fragment: fragment, diagnostics: diagnostics, ports: ports, dropped: dropped)
     }
 
     /// Translates and validates a rule.
     ///
     /// An invalid rule keeps only its valid matches.
-    private func checked(_ written: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
+    private func validated(_ spec: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
         var (matches, problem) = ([Settings](), String?.none)
-        for match in written.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
+        for match in spec.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
             do throws(GatewayError) { matches.append(try conditions(of: match)) } catch { problem = error.message }
         }
         do throws(GatewayError) {
-            var rule = try actions(of: written)
+            var rule = try actions(of: spec)
             rule.matches = matches
             problem = problem ?? self.problem(of: rule)
             if problem == nil { return (rule, nil) }
@@ -83,33 +83,33 @@ final class GatewayRouteBuilder {
     }
 
     private func problem(of rule: Rule) -> String? {
-        part(of: [rule], at: [Self.trialPort: Set(route.hosts)])
-            .errors(onListeners: [Self.trialPort.listener], checkRegex: checkRegex).first?.textForAuthor
+        fragment(of: [rule], at: [Self.validationPort: Set(route.hosts)])
+            .errors(onListeners: [Self.validationPort.listener], checkRegex: checkRegex).first?.userMessage
     }
 
-    private func part(of rules: [Rule], at places: [ServedGateway.Port: Set<GatewayHost>]) -> ConfigurationFragment {
+    private func fragment(of rules: [Rule], at hostsByPort: [ServedGateway.Port: Set<GatewayHost>]) -> ConfigurationFragment {
         var (settings, lists) = (Settings(), [String: String]())
         for (name, backend) in rules.flatMap(\.backends).sorted(by: { $0.key < $1.key }) {
-            let pool: Setting = ["algorithm": "least_connections", "protocol": backend.speaksHTTP2 ? "h2" : "http1"]
+            let pool: Setting = ["algorithm": "least_connections", "protocol": backend.usesHTTP2 ? "h2" : "http1"]
             (settings[["pools", name]], lists[name]) = (pool, backend.port.name)
         }
-        for (port, hosts) in places.sorted(by: { $0.key.listener < $1.key.listener }) {
+        for (port, hosts) in hostsByPort.sorted(by: { $0.key.listener < $1.key.listener }) {
             let routes = rules.flatMap { self.routes(of: $0, at: port, for: hosts) }
             if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
         }
-        var part = ConfigurationFragment(origin: route.origin, created: route.metadata.created, settings: settings)
+        var fragment = ConfigurationFragment(origin: route.origin, created: route.metadata.created, settings: settings)
         // An Ingress or another route kind may have the same name. Kubernetes names contain no underscore.
-        let scope = "\(route.metadata.name).\(route.metadata.home)_\(route.isGRPC ? "grpc" : "http")"
-        part.ownScope = IngressRouteBuilder.shortened(scope, to: 128)
-        (part.source, part.lists, part.writtenPaths) = (.kubernetes, lists, writtenPaths)
-        for port in places.keys { part.listenerModels[port.listener] = port.model }
-        return part
+        let scope = "\(route.metadata.name).\(route.metadata.effectiveNamespace)_\(route.isGRPC ? "grpc" : "http")"
+        fragment.explicitScope = IngressRouteBuilder.shortened(scope, to: 128)
+        (fragment.source, fragment.backendLists, fragment.originalPaths) = (.kubernetes, lists, writtenPaths)
+        for port in hostsByPort.keys { fragment.listenerTemplates[port.listener] = port.template }
+        return fragment
     }
 
     private func routes(of rule: Rule, at port: ServedGateway.Port, for hosts: Set<GatewayHost>) -> [Setting] {
         var keys = rule.keys
         keys["redirect"] = rule.redirect.map { Self.redirect(to: $0, at: port) }
-        let named = hosts.filter { !$0.isAll }.sorted().map { Setting.text($0.text) }
+        let named = hosts.filter { !$0.matchesAll }.sorted().map { Setting.text($0.text) }
         let conditions: [Setting?] = (named.isEmpty ? [] : [.list(named)]) + (named.count < hosts.count ? [nil] : [])
         return conditions.flatMap { host in
             rule.matches.map { match in
@@ -125,7 +125,7 @@ final class GatewayRouteBuilder {
     /// Adds the pool for a backend reference and returns its name, or nil if the reference is unresolved.
     func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
         guard case .success(let backend)? = route.backends[reference] else { return nil }
-        let namespace = reference.namespace.flatMap { $0 == route.metadata.home ? nil : "\($0)." } ?? ""
+        let namespace = reference.namespace.flatMap { $0 == route.metadata.effectiveNamespace ? nil : "\($0)." } ?? ""
         let name = IngressRouteBuilder.shortened("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
         rule.backends[name] = backend
         return name
@@ -134,7 +134,7 @@ final class GatewayRouteBuilder {
     /// Splits a rule's traffic among backends with positive weights.
     ///
     /// The share of invalid backends gets an error response.
-    func lead(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
+    func forward(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
         var weights: [String?: Int] = [:]
         for backend in backends {
             weights[addPool(for: backend.reference, to: &rule), default: 0] += backend.weight ?? 1

@@ -9,7 +9,7 @@ final class ServedGateway {
         ///
         /// `template` names the listener that it copies.
         var listener: String
-        var model: String
+        var template: String
         var isSecure: Bool
         /// The port that clients connect to.
         var number: Int
@@ -27,37 +27,37 @@ final class ServedGateway {
     let object: GatewayObject<Gateway>
     private var listeners: [GatewayListener]
     /// The reason why the Gateway itself is not accepted, if any.
-    private let refusal: GatewayError?
+    private let rejection: GatewayError?
     /// The reason why the Gateway has no ports or address yet, if any.
-    private var wait: GatewayError?
+    private var pendingReason: GatewayError?
     private var addresses: [String] = []
     /// Target ports by Gateway port.
-    private var targets: [Int: Int] = [:]
+    private var targetPorts: [Int: Int] = [:]
     /// The hostnames of attached routes, by listener index and route kind.
     private var namedHosts: [Int: [String: Set<GatewayHost>]] = [:]
 
-    init(_ object: GatewayObject<Gateway>, refusal: GatewayError?, listeners: [GatewayListener]) {
-        (self.object, self.refusal, self.listeners) = (object, refusal, listeners)
+    init(_ object: GatewayObject<Gateway>, rejection: GatewayError?, listeners: [GatewayListener]) {
+        (self.object, self.rejection, self.listeners) = (object, rejection, listeners)
     }
 
     /// Reconciles the Gateway's Service.
     ///
     /// A listener gets its port even before its certificate exists.
-    func takePorts(from services: inout GatewayServices) {
+    func allocatePorts(from services: inout GatewayServices) {
         let ports = Set(listeners.filter(\.isAccepted).map(\.spec.port))
-        guard refusal == nil, !ports.isEmpty else { return }
-        wait = services.need(ports, for: object.metadata)
-        (targets, addresses) = (services.ports(of: object.metadata), services.addresses(of: object.metadata))
+        guard rejection == nil, !ports.isEmpty else { return }
+        pendingReason = services.reconcile(ports, for: object.metadata)
+        (targetPorts, addresses) = (services.ports(of: object.metadata), services.addresses(of: object.metadata))
     }
 
     private func port(of listener: GatewayListener) -> Port? {
-        guard listener.canServe, let model = listener.model, let target = targets[listener.spec.port] else {
+        guard listener.canServe, let template = listener.template, let target = targetPorts[listener.spec.port] else {
             return nil
         }
-        let name = "gateway.\(target)@\(object.metadata.name).\(object.metadata.home)"
+        let name = "gateway.\(target)@\(object.metadata.name).\(object.metadata.effectiveNamespace)"
         return Port(
             listener: IngressRouteBuilder.shortened(name, to: 64),
-            model: model,
+            template: template,
             isSecure: listener.spec.isSecure,
             number: listener.spec.port
         )
@@ -71,7 +71,7 @@ final class ServedGateway {
     func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KubernetesObjects) throws(GatewayError)
         -> [Attachment]
     {
-        guard refusal == nil else { throw GatewayError("NoMatchingParent", "the Gateway is not accepted") }
+        guard rejection == nil else { throw GatewayError("NoMatchingParent", "the Gateway is not accepted") }
         var found = Array(listeners.indices)
         func keep(_ reason: String, _ message: String, _ holds: (Int) -> Bool) throws(GatewayError) {
             found = found.filter(holds)
@@ -82,14 +82,14 @@ final class ServedGateway {
             return parent.sectionName ?? spec.name == spec.name && parent.port ?? spec.port == spec.port
         }
         try keep("NotAllowedByListeners", "no listener allows a \(route.kind) from this namespace") {
-            listeners[$0].allows(route.kind, of: route.metadata.home, in: objects, home: object.metadata.home)
+            listeners[$0].allows(route.kind, of: route.metadata.effectiveNamespace, in: objects, localNamespace: object.metadata.effectiveNamespace)
         }
         try keep("NoMatchingListenerHostname", "no listener matches the route's hostnames") { index in
-            route.hosts.contains { $0.common(with: listeners[index].host) != nil }
+            route.hosts.contains { $0.intersection(with: listeners[index].host) != nil }
         }
         try keep("HostnameConflict", "a hostname conflicts with an older route of another kind") { index in
             let others = (namedHosts[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
-            return !route.hosts.contains { own in !own.isAll && others.contains { own.common(with: $0) != nil } }
+            return !route.hosts.contains { own in !own.matchesAll && others.contains { own.intersection(with: $0) != nil } }
         }
         return found.map { Attachment(listener: $0, port: port(of: listeners[$0]), hosts: hosts(of: route, on: $0)) }
     }
@@ -100,17 +100,17 @@ final class ServedGateway {
     private func hosts(of route: ServedRoute, on index: Int) -> [GatewayHost] {
         let own = listeners[index]
         let narrower = listeners.filter {
-            $0.spec.port == own.spec.port && $0.model != nil && !$0.host.covers(own.host)
+            $0.spec.port == own.spec.port && $0.template != nil && !$0.host.covers(own.host)
         }
-        return route.hosts.compactMap { $0.common(with: own.host) }.filter { host in
+        return route.hosts.compactMap { $0.intersection(with: own.host) }.filter { host in
             !narrower.contains { $0.host.covers(host) }
         }
     }
 
-    func count(_ route: ServedRoute, at attachments: [Attachment]) {
+    func recordAccepted(_ route: ServedRoute, at attachments: [Attachment]) {
         for index in attachments.map(\.listener) {
-            listeners[index].attached.insert(route.origin)
-            let named = route.hosts.filter { !$0.isAll }.compactMap { $0.common(with: listeners[index].host) }
+            listeners[index].attachedRoutes.insert(route.origin)
+            let named = route.hosts.filter { !$0.matchesAll }.compactMap { $0.intersection(with: listeners[index].host) }
             namedHosts[index, default: [:]][route.kind, default: []].formUnion(named)
         }
     }
@@ -120,24 +120,24 @@ final class ServedGateway {
     /// The Gateway's listeners as a configuration fragment.
     ///
     /// Requests that match no route of their listener get 404.
-    var part: ConfigurationFragment {
+    var fragment: ConfigurationFragment {
         let open = Dictionary(grouping: listeners) { port(of: $0) }.compactMap { port, own in port.map { ($0, own) } }
         var (settings, opened) = (Settings(), [DynamicListener]())
         for (port, serving) in open.sorted(by: { $0.0.number < $1.0.number }) {
-            guard let target = targets[port.number] else { continue }
+            guard let target = targetPorts[port.number] else { continue }
             let certificates = Self.certificates(of: serving)
             opened.append(
-                DynamicListener(name: port.listener, model: port.model, port: target, certificates: certificates)
+                DynamicListener(name: port.listener, template: port.template, port: target, certificates: certificates)
             )
-            let hosts = listeners.filter { $0.spec.port == port.number && $0.isAccepted && !$0.host.isAll }
+            let hosts = listeners.filter { $0.spec.port == port.number && $0.isAccepted && !$0.host.matchesAll }
             guard !hosts.isEmpty else { continue }
             let match: Setting = ["host": .list(hosts.map { .text($0.host.text) })]
             settings[["listeners", port.listener, "routes"]] = [["match": match, "respond": ["status": 404]]]
         }
-        var part = ConfigurationFragment(origin: object.origin, created: object.metadata.created, settings: settings)
-        (part.source, part.openedListeners) = (.kubernetes, opened)
-        for listener in opened { part.listenerModels[listener.name] = listener.model }
-        return part
+        var fragment = ConfigurationFragment(origin: object.origin, created: object.metadata.created, settings: settings)
+        (fragment.source, fragment.dynamicListeners) = (.kubernetes, opened)
+        for listener in opened { fragment.listenerTemplates[listener.name] = listener.template }
+        return fragment
     }
 
     /// Lists each Secret once with all its hostnames, and once more if a listener without a hostname uses it.
@@ -145,7 +145,7 @@ final class ServedGateway {
         var all: [SuppliedCertificate] = []
         for listener in listeners {
             for var certificate in listener.certificates {
-                if listener.host.isAll {
+                if listener.host.matchesAll {
                     certificate.name = "default \(certificate.name)"
                     // The last certificate without hostnames is the default.
                     all.insert(certificate, at: 0)
@@ -160,10 +160,10 @@ final class ServedGateway {
         return all
     }
 
-    var faults: [FragmentError] {
-        let own = [refusal, wait?.reason == "NoResources" ? wait : nil].map { (path: "", flaw: $0) }
-        return (own + listeners.map { (path: "listener \($0.spec.name)", flaw: $0.flaw) }).compactMap { path, flaw in
-            flaw.map { FragmentError(origin: object.origin, path: path, message: $0.message) }
+    var diagnostics: [FragmentError] {
+        let own = [rejection, pendingReason?.reason == "NoResources" ? pendingReason : nil].map { (path: "", flaw: $0) }
+        return (own + listeners.map { (path: "listener \($0.spec.name)", flaw: $0.validationError) }).compactMap { path, validationError in
+            validationError.map { FragmentError(origin: object.origin, path: path, message: $0.message) }
         }
     }
 
@@ -174,19 +174,19 @@ final class ServedGateway {
             "listeners that are not accepted: \(refused.joined(separator: ", "))"
         )
         let accepted =
-            refusal != nil || refused.isEmpty
-            ? StatusCondition("Accepted", unless: refusal)
-            : StatusCondition("Accepted", holds: refused.count < listeners.count, partial)
-        let invalid = refusal?.message ?? (listeners.contains(where: \.canServe) ? nil : "no listener can serve")
+            rejection != nil || refused.isEmpty
+            ? StatusCondition("Accepted", unless: rejection)
+            : StatusCondition("Accepted", isTrue: refused.count < listeners.count, partial)
+        let invalid = rejection?.message ?? (listeners.contains(where: \.canServe) ? nil : "no listener can serve")
         let unusable = invalid.map { GatewayError("Invalid", $0) }
         return GatewayStatus(
             addresses: addresses.prefix(16).map {
                 .init(type: IPAddress($0) == nil ? "Hostname" : "IPAddress", value: $0)
             },
-            conditions: [accepted, StatusCondition("Programmed", unless: unusable ?? wait)],
+            conditions: [accepted, StatusCondition("Programmed", unless: unusable ?? pendingReason)],
             listeners: listeners.map { listener in
-                let pending = GatewayError("Pending", wait?.message ?? "")
-                return listener.status(wait: port(of: listener) == nil ? unusable ?? pending : nil)
+                let pending = GatewayError("Pending", pendingReason?.message ?? "")
+                return listener.status(pendingReason: port(of: listener) == nil ? unusable ?? pending : nil)
             }
         )
     }

@@ -5,7 +5,7 @@ struct ServedRoute: Equatable, Sendable {
     /// A Service port that the route may use.
     struct Backend: Equatable {
         var port: ServicePort
-        var speaksHTTP2: Bool
+        var usesHTTP2: Bool
     }
 
     let kind: String
@@ -17,7 +17,7 @@ struct ServedRoute: Equatable, Sendable {
     /// The result of resolving each backend reference.
     private(set) var backends: [ObjectReference: Result<Backend, GatewayError>] = [:]
     /// The route's hostnames on each Gateway port that it is attached to.
-    var places: [ServedGateway.Port: Set<GatewayHost>] = [:]
+    var hostsByPort: [ServedGateway.Port: Set<GatewayHost>] = [:]
 
     init<Kind: GatewayKind>(_ object: GatewayObject<Kind>) where Kind.Spec == RouteSpec {
         (kind, origin, metadata, spec) = (Kind.name, object.origin, object.metadata, object.spec)
@@ -27,7 +27,7 @@ struct ServedRoute: Equatable, Sendable {
 
     var isGRPC: Bool { kind == GRPCRoute.name }
 
-    mutating func lookUp(in objects: KubernetesObjects, by grants: ReferenceGrantIndex) {
+    mutating func resolveBackends(in objects: KubernetesObjects, by grants: ReferenceGrantIndex) {
         for reference in (spec.rules ?? []).flatMap(\.references) where backends[reference] == nil {
             do throws(GatewayError) {
                 let found = try backend(reference, in: objects, by: grants)
@@ -41,7 +41,7 @@ struct ServedRoute: Equatable, Sendable {
     /// The error for the first unresolved reference, if any.
     var unresolved: GatewayError? {
         for rule in spec.rules ?? [] {
-            for reference in rule.references { if case .failure(let flaw)? = backends[reference] { return flaw } }
+            for reference in rule.references { if case .failure(let validationError)? = backends[reference] { return validationError } }
             if rule.allFilters.contains(where: { $0.type == "ExtensionRef" }) {
                 return GatewayError("InvalidKind", "ExtensionRef filters are not supported")
             }
@@ -55,7 +55,7 @@ struct ServedRoute: Equatable, Sendable {
         guard reference.isOf(kind: "Service") else {
             throw GatewayError("InvalidKind", "the backend \(reference.name) is not a Service")
         }
-        let key = try grants.key(of: reference, to: "Service", from: kind, in: metadata.home)
+        let key = try grants.key(of: reference, to: "Service", from: kind, in: metadata.effectiveNamespace)
         guard let service = objects.services[key] else {
             throw GatewayError("BackendNotFound", "the Service \(key) does not exist")
         }
@@ -74,7 +74,7 @@ struct ServedRoute: Equatable, Sendable {
                 "the Service \(key) requires TLS, which is not supported for route backends"
             )
         }
-        let speaksHTTP2 = isGRPC || ["kubernetes.io/h2c", "grpc"].contains(name)
-        return Backend(port: ServicePort(service: key, port: wanted), speaksHTTP2: speaksHTTP2)
+        let usesHTTP2 = isGRPC || ["kubernetes.io/h2c", "grpc"].contains(name)
+        return Backend(port: ServicePort(service: key, port: wanted), usesHTTP2: usesHTTP2)
     }
 }

@@ -12,11 +12,11 @@ protocol APIObject: Codable, Equatable, Sendable {
     var metadata: ObjectMetadata { get }
 
     /// Records the work needed after an object is added, updated or deleted.
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects)
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects)
 }
 
 extension APIObject {
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) { objects.changes.concernAll = true }
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) { objects.changes.affectsAll = true }
 
     /// The API path of the collection, in one namespace or in all.
     static func path(in namespace: String? = nil) -> String {
@@ -28,7 +28,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     /// The label by which an EndpointSlice names its Service.
     static let serviceLabel = "kubernetes.io/service-name"
     /// The prefix of the labels and annotations that Apus writes.
-    static let ownLabelPrefix = "apus/"
+    static let apusLabelPrefix = "apus/"
 
     var name: String
     var namespace: String?
@@ -49,10 +49,10 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     var key: String { namespace.map { "\($0)/\(name)" } ?? name }
 
     /// The namespace, or `default` if it is unset.
-    var home: String { namespace ?? "default" }
+    var effectiveNamespace: String { namespace ?? "default" }
 
     /// A sort key: oldest first, with ties broken by key.
-    var age: (String, String) { (creationTimestamp ?? "", key) }
+    var creationOrder: (String, String) { (creationTimestamp ?? "", key) }
 
     /// The creation time in Unix seconds.
     ///
@@ -70,10 +70,10 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
         generation = try? fields.decodeIfPresent(Int.self, forKey: .generation)
         creationTimestamp = try fields.decodeIfPresent(String.self, forKey: .creationTimestamp)
         let all = try fields.decodeIfPresent([String: String].self, forKey: .annotations)
-        annotations = all?.filter { IngressAnnotations.isForControllers($0.key) }
+        annotations = all?.filter { IngressAnnotations.isRelevant($0.key) }
         if annotations?.isEmpty == true { annotations = nil }
         labels = try fields.decodeIfPresent([String: String].self, forKey: .labels)?.filter {
-            $0.key == Self.serviceLabel || $0.key.hasPrefix(Self.ownLabelPrefix)
+            $0.key == Self.serviceLabel || $0.key.hasPrefix(Self.apusLabelPrefix)
         }
         if labels?.isEmpty == true { labels = nil }
     }
@@ -82,8 +82,8 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
 /// Object changes that may affect routes, pools or certificates.
 struct ObjectChanges: Equatable, Sendable {
     /// Whether every Ingress and Gateway API object must be translated again.
-    var concernAll = false
-    var concernGateways = false
+    var affectsAll = false
+    var affectsGateways = false
     /// The keys of added, updated or deleted objects.
     var ingresses: Set<String> = []
     var services: Set<String> = []
@@ -111,7 +111,7 @@ struct KubernetesObjects: Sendable {
     var grpcRoutes: [String: GatewayObject<GRPCRoute>] = [:]
     var grants: [String: ReferenceGrant] = [:]
     /// EndpointSlice keys by Service key.
-    var slicesOfServices: [String: Set<String>] = [:]
+    var slicesByService: [String: Set<String>] = [:]
     var changes = ObjectChanges()
     /// Keys of the Services whose backends may have changed.
     var changedServices: Set<String> = []
@@ -127,7 +127,7 @@ struct KubernetesObjects: Sendable {
         let old = self[keyPath: Object.table][key]
         guard old != new else { return }
         self[keyPath: Object.table][key] = new
-        Object.note(old, new, in: &self)
+        Object.recordChange(old, new, in: &self)
     }
 
     /// Replaces all objects of a kind.

@@ -55,16 +55,16 @@ struct ServiceObject: APIObject {
         }
     }
 
-    var offer: Summary { Summary(externalHost: externalHost, ports: spec.ports ?? []) }
+    var summary: Summary { Summary(externalHost: externalHost, ports: spec.ports ?? []) }
 
-    func port(_ wanted: Ingress.Port) -> NamedPort? { offer.port(wanted) }
+    func port(_ wanted: Ingress.Port) -> NamedPort? { summary.port(wanted) }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         guard let metadata = (new ?? old)?.metadata else { return }
         objects.changedServices.insert(metadata.key)
         if old?.spec != new?.spec { objects.changes.services.insert(metadata.key) }
-        if old?.spec != new?.spec || metadata.labels?[GatewayServices.modelLabel] != nil {
-            objects.changes.concernGateways = true
+        if old?.spec != new?.spec || metadata.labels?[GatewayServices.templateLabel] != nil {
+            objects.changes.affectsGateways = true
         }
     }
 }
@@ -140,14 +140,14 @@ struct EndpointSlice: APIObject {
         metadata.labels?[ObjectMetadata.serviceLabel].map { "\(metadata.namespace ?? "")/\($0)" }
     }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let old, let service = old.service {
-            objects.slicesOfServices[service]?.remove(old.metadata.key)
-            if objects.slicesOfServices[service]?.isEmpty == true { objects.slicesOfServices[service] = nil }
+            objects.slicesByService[service]?.remove(old.metadata.key)
+            if objects.slicesByService[service]?.isEmpty == true { objects.slicesByService[service] = nil }
             objects.changedServices.insert(service)
         }
         if let new, let service = new.service {
-            objects.slicesOfServices[service, default: []].insert(new.metadata.key)
+            objects.slicesByService[service, default: []].insert(new.metadata.key)
             objects.changedServices.insert(service)
         }
     }
@@ -177,9 +177,9 @@ struct Secret: APIObject {
 
     private enum CodingKeys: String, CodingKey { case metadata, data }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changes.secrets.insert(key) }
-        objects.changes.concernGateways = true
+        objects.changes.affectsGateways = true
     }
 
     init(from decoder: any Decoder) throws {
@@ -221,9 +221,9 @@ struct Namespace: APIObject {
 
     private enum CodingKeys: String, CodingKey { case metadata }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changes.namespaces.insert(key) }
-        objects.changes.concernGateways = true
+        objects.changes.affectsGateways = true
     }
 
     private struct Labelled: Decodable {

@@ -47,8 +47,8 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
         status = try fields.decodeIfPresent(Kind.Status.self, forKey: .status)
     }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.changes.concernGateways = true }
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+        if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.changes.affectsGateways = true }
     }
 }
 
@@ -70,7 +70,7 @@ struct ObjectReference: Codable, Hashable, Sendable {
     func isOf(kind: String, group: String = "") -> Bool { self.kind ?? kind == kind && self.group ?? group == group }
 
     /// The target's `NAMESPACE/NAME`, defaulting to the namespace of the referring object.
-    func key(from home: String) -> String { "\(namespace ?? home)/\(name)" }
+    func key(from localNamespace: String) -> String { "\(namespace ?? localNamespace)/\(name)" }
 }
 
 /// The reason and message of a failed status condition.

@@ -5,7 +5,7 @@ protocol GatewayAPIStatus: Codable, Equatable, Sendable {
     /// Merges this status into the current one.
     ///
     /// Returns nil if nothing changes.
-    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self?
+    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self?
 }
 
 struct StatusCondition: Codable, Equatable, Sendable {
@@ -21,12 +21,12 @@ struct StatusCondition: Codable, Equatable, Sendable {
     }
 
     /// A condition that is true unless there is an error.
-    init(_ type: String, unless flaw: GatewayError?) {
-        self.init(type, holds: flaw == nil, flaw ?? GatewayError(type, ""))
+    init(_ type: String, unless validationError: GatewayError?) {
+        self.init(type, isTrue: validationError == nil, validationError ?? GatewayError(type, ""))
     }
 
-    init(_ type: String, holds: Bool, _ why: GatewayError) {
-        (self.type, status, reason, message) = (type, holds ? "True" : "False", why.reason, why.message)
+    init(_ type: String, isTrue: Bool, _ why: GatewayError) {
+        (self.type, status, reason, message) = (type, isTrue ? "True" : "False", why.reason, why.message)
     }
 }
 
@@ -38,21 +38,21 @@ struct StatusStamp {
     var time: String
 
     /// The conditions that Apus writes; it leaves all others as they are.
-    private static let ownTypes = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"]
+    private static let managedTypes = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"]
 
     /// Replaces the current conditions, keeping the transition time of those whose status is unchanged.
-    func conditions(_ wanted: [StatusCondition], replacing present: [StatusCondition]?) -> [StatusCondition] {
+    func conditions(_ wanted: [StatusCondition], replacing current: [StatusCondition]?) -> [StatusCondition] {
         let own = wanted.map { condition in
             var condition = condition
-            let same = present?.first { $0.type == condition.type && $0.status == condition.status }
+            let same = current?.first { $0.type == condition.type && $0.status == condition.status }
             (condition.observedGeneration, condition.lastTransitionTime) = (
                 generation, same?.lastTransitionTime ?? time
             )
             return condition
         }
-        guard let present else { return own }
-        let isSaid = present.filter { Self.ownTypes.contains($0.type) } == own
-        return isSaid ? present : own + present.filter { !Self.ownTypes.contains($0.type) }
+        guard let current else { return own }
+        let isUpToDate = current.filter { Self.managedTypes.contains($0.type) } == own
+        return isUpToDate ? current : own + current.filter { !Self.managedTypes.contains($0.type) }
     }
 }
 
@@ -68,12 +68,12 @@ struct GatewayClassStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case name }
     }
 
-    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
+    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
         var next = self
-        next.conditions = stamp.conditions(conditions ?? [], replacing: present?.conditions)
+        next.conditions = stamp.conditions(conditions ?? [], replacing: current?.conditions)
         // Older releases of Gateway API drop the features.
-        let hasFeatures = present?.supportedFeatures ?? supportedFeatures == supportedFeatures
-        return next.conditions == present?.conditions && hasFeatures ? nil : next
+        let hasFeatures = current?.supportedFeatures ?? supportedFeatures == supportedFeatures
+        return next.conditions == current?.conditions && hasFeatures ? nil : next
     }
 }
 
@@ -100,16 +100,16 @@ struct GatewayStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case name, supportedKinds, attachedRoutes, conditions }
     }
 
-    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
+    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
         var next = self
-        next.conditions = stamp.conditions(conditions ?? [], replacing: present?.conditions)
+        next.conditions = stamp.conditions(conditions ?? [], replacing: current?.conditions)
         next.listeners = listeners?.map { listener in
             var listener = listener
-            let known = present?.listeners?.first { $0.name == listener.name }
+            let known = current?.listeners?.first { $0.name == listener.name }
             listener.conditions = stamp.conditions(listener.conditions, replacing: known?.conditions)
             return listener
         }
-        return next == present ? nil : next
+        return next == current ? nil : next
     }
 }
 
@@ -126,8 +126,8 @@ struct RouteStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case parentRef, controllerName, conditions }
     }
 
-    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
-        let all = present?.parents ?? []
+    func replacing(_ current: Self?, with stamp: StatusStamp) -> Self? {
+        let all = current?.parents ?? []
         let known = all.filter { $0.controllerName == stamp.controller }
         let own = parents.map { parent in
             var parent = parent

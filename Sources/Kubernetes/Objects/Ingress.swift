@@ -72,7 +72,7 @@ struct Ingress: APIObject {
     /// Compares everything except the status, which Apus itself writes.
     func isSame(as other: Self) -> Bool { metadata == other.metadata && spec == other.spec }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let old, let new, old.isSame(as: new) { return }
         if let key = (new ?? old)?.metadata.key { objects.changes.ingresses.insert(key) }
     }
@@ -104,7 +104,7 @@ struct IngressClass: APIObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingressclasses")
     static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.classes }
     /// A class with this label set to `true` is served only by nodes whose `kubernetes.class` names it.
-    static let dedicatedLabel = ObjectMetadata.ownLabelPrefix + "dedicated"
+    static let dedicatedLabel = ObjectMetadata.apusLabelPrefix + "dedicated"
 
     var metadata: ObjectMetadata
     var spec: Spec

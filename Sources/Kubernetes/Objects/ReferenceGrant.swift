@@ -9,8 +9,8 @@ struct ReferenceGrant: APIObject {
 
     private enum CodingKeys: String, CodingKey { case metadata, spec }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        objects.changes.concernGateways = true
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+        objects.changes.affectsGateways = true
     }
 
     struct Spec: Codable, Equatable {
@@ -48,20 +48,20 @@ struct ReferenceGrantIndex {
     /// The key of the referenced Secret or Service, which need not exist.
     ///
     /// Throws if the reference is not permitted.
-    func key(of reference: ObjectReference, to kind: String, from user: String, in home: String) throws(GatewayError)
+    func key(of reference: ObjectReference, to kind: String, from referrerKind: String, in localNamespace: String) throws(GatewayError)
         -> String
     {
-        let key = reference.key(from: home)
-        guard let namespace = reference.namespace, namespace != home else { return key }
-        let asking = ReferenceGrant.Referrer(group: GatewayAPI.group, kind: user, namespace: home)
+        let key = reference.key(from: localNamespace)
+        guard let namespace = reference.namespace, namespace != localNamespace else { return key }
+        let referrer = ReferenceGrant.Referrer(group: GatewayAPI.group, kind: referrerKind, namespace: localNamespace)
         let isGranted = grants[namespace]?.contains { grant in
-            grant.spec.from.contains(asking)
+            grant.spec.from.contains(referrer)
                 && grant.spec.to.contains {
                     $0.group.isEmpty && $0.kind == kind && $0.name ?? reference.name == reference.name
                 }
         }
         guard isGranted == true else {
-            throw GatewayError("RefNotPermitted", "no ReferenceGrant lets a \(user) of \(home) use the \(kind) \(key)")
+            throw GatewayError("RefNotPermitted", "no ReferenceGrant lets a \(referrerKind) of \(localNamespace) use the \(kind) \(key)")
         }
         return key
     }

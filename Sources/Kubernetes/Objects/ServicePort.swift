@@ -6,7 +6,7 @@ struct ServicePort: Hashable, Sendable {
     var service: String
     var port: Ingress.Port
     /// Whether the cluster IP is the only backend, as service meshes require.
-    var isByClusterIP = false
+    var usesClusterIP = false
     /// The key of a Service whose first port gets the requests while this one has no backends.
     var fallback: String?
 
@@ -14,31 +14,31 @@ struct ServicePort: Hashable, Sendable {
     var services: [String] { fallback.map { [service, $0] } ?? [service] }
 
     /// The name of the backend list.
-    var name: String { "\(service):\(port.text)\(isByClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
+    var name: String { "\(service):\(port.text)\(usesClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
 
     /// The current backends, or the fallback's if there are none.
     func backends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
-        let own = ownBackends(in: objects, by: source)
+        let own = primaryBackends(in: objects, by: source)
         guard own.isEmpty, let fallback, let first = objects.services[fallback]?.spec.ports?.first else { return own }
-        return ServicePort(service: fallback, port: .init(number: first.port)).ownBackends(in: objects, by: source)
+        return ServicePort(service: fallback, port: .init(number: first.port)).primaryBackends(in: objects, by: source)
     }
 
     /// The Service's backends, or none if the Service or port is missing.
     ///
     /// Terminating endpoints that are still serving become backups: they get new requests only if no other is left.
-    private func ownBackends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
+    private func primaryBackends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
         guard let object = objects.services[service] else { return [] }
         if let host = object.externalHost {
             guard source.allows(host), let number = object.port(port)?.port ?? port.number else { return [] }
             return [Self.backend(.host(host, port: number))]
         }
         guard let named = object.port(port) else { return [] }
-        if isByClusterIP, let address = object.spec.clusterIP, address != "None", let number = named.port {
+        if usesClusterIP, let address = object.spec.clusterIP, address != "None", let number = named.port {
             return [Self.backend(.ip(address, port: number))]
         }
         // A pod with two addresses is one backend.
         let family = object.spec.ipFamilies?.first ?? "IPv4"
-        let all = (objects.slicesOfServices[service] ?? []).compactMap { objects.slices[$0] }
+        let all = (objects.slicesByService[service] ?? []).compactMap { objects.slices[$0] }
         let slices = all.contains { $0.addressType == family } ? all.filter { $0.addressType == family } : all
         var found: [String: BackendListEntry] = [:]
         for slice in slices where slice.addressType != "FQDN" {

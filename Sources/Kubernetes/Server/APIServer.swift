@@ -6,21 +6,21 @@ import FoundationEssentials
 package struct APIRequest: Sendable {
     package var method = "GET"
     package var url: String
-    package var fields: [(name: String, value: String)]
+    package var headers: [(name: String, value: String)]
     package var body: [UInt8] = []
     package var timeout: Duration
     /// If set, receives the body of a 200 response as it streams in, and the returned body is empty.
-    package var piece: (@Sendable ([UInt8]) -> Void)?
+    package var onChunk: (@Sendable ([UInt8]) -> Void)?
 }
 
 /// A failed request to the API server.
 package struct APIFailure: Error, Equatable {
     /// A one-line message that follows the words "the API server".
-    package var text: String
+    package var message: String
     /// The HTTP status, or nil if there was no response.
     package var status: Int?
 
-    package init(_ text: String, status: Int? = nil) { (self.text, self.status) = (text, status) }
+    package init(_ text: String, status: Int? = nil) { (self.message, self.status) = (text, status) }
 }
 
 /// Sends a request and returns the response, whatever its status.
@@ -48,7 +48,7 @@ package struct KubernetesClient: Sendable {
     func get<Value: Decodable>(_ path: String, as type: Value.Type = Value.self) async throws(APIFailure) -> Value {
         let body = try await send("GET", path)
         guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
-            throw APIFailure("sent an invalid response to GET \(Self.shown(path))")
+            throw APIFailure("sent an invalid response to GET \(Self.pathWithoutQuery(path))")
         }
         return value
     }
@@ -64,34 +64,34 @@ package struct KubernetesClient: Sendable {
         _ path: String,
         body: [UInt8] = [],
         timeout: Duration = .seconds(30),
-        piece: (@Sendable ([UInt8]) -> Void)? = nil
+        onChunk: (@Sendable ([UInt8]) -> Void)? = nil
     ) async throws(APIFailure) -> [UInt8] {
         let token: String
         do throws(FileReadError) {
-            token = String(decoding: try FileContents(path: tokenFile, sizeMax: 1 << 16).bytes, as: UTF8.self).trimmed
+            token = String(decoding: try FileContents(path: tokenFile, maxSize: 1 << 16).bytes, as: UTF8.self).trimmed
         } catch {
             throw APIFailure("requires a token: \(tokenFile): \(error.text)")
         }
-        var fields = [(name: "Authorization", value: "Bearer \(token)"), (name: "Accept", value: "application/json")]
+        var headers = [(name: "Authorization", value: "Bearer \(token)"), (name: "Accept", value: "application/json")]
         if !body.isEmpty {
-            fields.append(("Content-Type", method == "PATCH" ? "application/merge-patch+json" : "application/json"))
+            headers.append(("Content-Type", method == "PATCH" ? "application/merge-patch+json" : "application/json"))
         }
         let request = APIRequest(
             method: method,
             url: url + path,
-            fields: fields,
+            headers: headers,
             body: body,
             timeout: timeout,
-            piece: piece
+            onChunk: onChunk
         )
-        let (status, answer) = try await transport(request)
-        guard !(200..<300).contains(status) else { return answer }
-        let said = (try? JSONDecoder().decode(APIStatus.self, from: Data(answer)))?.message
-        let reason = said.map { ": " + TextSanitizer.of($0, bytesMax: 400) } ?? ""
-        throw APIFailure("responded to \(method) \(Self.shown(path)) with status \(status)\(reason)", status: status)
+        let (status, response) = try await transport(request)
+        guard !(200..<300).contains(status) else { return response }
+        let serverMessage = (try? JSONDecoder().decode(APIStatus.self, from: Data(response)))?.message
+        let reason = serverMessage.map { ": " + TextSanitizer.sanitize($0, maxBytes: 400) } ?? ""
+        throw APIFailure("responded to \(method) \(Self.pathWithoutQuery(path)) with status \(status)\(reason)", status: status)
     }
 
-    private static func shown(_ path: String) -> Substring { path.prefix { $0 != "?" } }
+    private static func pathWithoutQuery(_ path: String) -> Substring { path.prefix { $0 != "?" } }
 }
 
 /// The Kubernetes `Status` object in an error response.

@@ -10,7 +10,7 @@ struct IngressReporter {
         var path: String
         var body: any Encodable & Sendable
         /// The minimum delay before the same report is sent again.
-        var repetition: Duration
+        var resendInterval: Duration
     }
 
     /// Long, so that a conflict with another controller over the status flaps slowly.
@@ -21,37 +21,37 @@ struct IngressReporter {
 
     private let source: KubernetesSource
     /// The earliest time to resend each report, by ID.
-    private var waits: [String: ContinuousClock.Instant] = [:]
+    private var nextSendTimes: [String: ContinuousClock.Instant] = [:]
 
     init(_ source: KubernetesSource) { self.source = source }
 
     /// The reports to send now.
     ///
     /// `served` has the keys of the served Ingresses.
-    mutating func due(served: [String], writes: [any PendingWrite], faults: [FragmentError], in objects: KubernetesObjects)
+    mutating func dueReports(served: [String], writes: [any PendingWrite], diagnostics: [FragmentError], in objects: KubernetesObjects)
         -> [Report]
     {
         let now = ContinuousClock.now
-        waits = waits.filter { $0.value > now }
+        nextSendTimes = nextSendTimes.filter { $0.value > now }
         let addresses = self.addresses(in: objects)
         let statuses = addresses.isEmpty ? [] : served.compactMap { Self.status(of: objects.ingresses[$0], addresses) }
         let time = Self.time
         let others = writes.compactMap { $0.report(in: objects, at: time) }
         var ids: Set<String> = []
-        return (statuses + others + faults.compactMap { event(of: $0, in: objects) }).filter {
-            waits[$0.id] == nil && ids.insert($0.id).inserted
+        return (statuses + others + diagnostics.compactMap { event(of: $0, in: objects) }).filter {
+            nextSendTimes[$0.id] == nil && ids.insert($0.id).inserted
         }
     }
 
     /// Sends a report and returns the error, if any.
     mutating func send(_ report: Report, to server: KubernetesClient) async -> APIFailure? {
-        waits[report.id] = .now + report.repetition
+        nextSendTimes[report.id] = .now + report.resendInterval
         do throws(APIFailure) {
             try await server.write(report.method, report.path, report.body)
         } catch {
             // The object has gone, or another member has sent the same event.
             if error.status == 404 || error.status == 409 { return nil }
-            waits[report.id] = .now + Self.retryInterval
+            nextSendTimes[report.id] = .now + Self.retryInterval
             return error
         }
         return nil
@@ -75,7 +75,7 @@ struct IngressReporter {
             method: "PATCH",
             path: "\(Ingress.path(in: ingress.metadata.namespace))/\(ingress.metadata.name)/status",
             body: ["status": LoadBalancerStatus(loadBalancer: .init(ingress: addresses))],
-            repetition: statusInterval
+            resendInterval: statusInterval
         )
     }
 
@@ -112,13 +112,13 @@ struct IngressReporter {
         }
     }
 
-    private func event(of fault: FragmentError, in objects: KubernetesObjects) -> Report? {
-        let (object, version, kind) = Self.object(fault.origin, in: objects)
+    private func event(of diagnostic: FragmentError, in objects: KubernetesObjects) -> Report? {
+        let (object, version, kind) = Self.object(diagnostic.origin, in: objects)
         guard let object, let namespace = object.namespace else { return nil }
-        let message = fault.textForAuthor
+        let message = diagnostic.userMessage
         // All members use the same name, so the API server stores the event once.
         let name = "apus.\(String(HashMixer.hash("\(object.uid ?? object.key) \(message)"), radix: 16))"
-        guard waits[name] == nil else { return nil }
+        guard nextSendTimes[name] == nil else { return nil }
         let now = Self.time
         let event = Event(
             metadata: ["name": name],
@@ -126,20 +126,20 @@ struct IngressReporter {
                 "apiVersion": version, "kind": kind, "namespace": namespace, "name": object.name,
                 "uid": object.uid ?? "",
             ],
-            reason: fault.isWarning ? "NotApplied" : "Refused",
+            reason: diagnostic.isWarning ? "NotApplied" : "Refused",
             message: message,
             firstTimestamp: now,
             lastTimestamp: now
         )
         let path = "/api/v1/namespaces/\(namespace)/events"
-        return Report(id: name, method: "POST", path: path, body: event, repetition: Self.eventInterval)
+        return Report(id: name, method: "POST", path: path, body: event, resendInterval: Self.eventInterval)
     }
 }
 
 extension FragmentError {
     /// The message without the listener and route index, which mean nothing to the object's author.
-    package var textForAuthor: String {
-        let place = path.hasPrefix("listeners.") ? path.drop { $0 != "]" }.dropFirst(2) : path[...]
-        return place.isEmpty ? message : "\(place): \(message)"
+    package var userMessage: String {
+        let location = path.hasPrefix("listeners.") ? path.drop { $0 != "]" }.dropFirst(2) : path[...]
+        return location.isEmpty ? message : "\(location): \(message)"
     }
 }

@@ -13,24 +13,24 @@ protocol ResourceWatch: Sendable {
     /// Lists all objects and returns the resourceVersion, or nil if an optional kind is unavailable.
     func list(from server: KubernetesClient) async throws(APIFailure) -> String?
     /// Lists and watches until cancelled, retrying after any error.
-    func follow(_ server: KubernetesClient) async
+    func run(_ server: KubernetesClient) async
     /// A page of objects for another member, starting after `key`.
     func page(after key: String) -> [UInt8]?
     /// Copies all objects from a member, page by page.
     ///
     /// Returns false if the member stops responding.
-    func copy(_ ask: (_ after: String) async -> [UInt8]?) async -> Bool
+    func copy(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool
 }
 
 struct ObjectWatch<Object: APIObject>: ResourceWatch {
     /// The maximum number of objects per list response.
-    private static var listed: Int { 500 }
+    private static var listLimit: Int { 500 }
     /// The target size in bytes of a page for a member.
     ///
     /// Gossip carries up to 4 MiB.
     private static var pageSize: Int { 256 << 10 }
     /// The longest time between two attempts.
-    private static var pauseMax: Duration { .seconds(8) }
+    private static var maxBackoff: Duration { .seconds(8) }
 
     let store: ObjectStore
     /// The namespace to watch, or nil for all.
@@ -73,19 +73,19 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         do throws(APIFailure) {
             return try await readAll(from: server)
         } catch {
-            guard isRefusal(error) else { throw error }
-            store.note(refusal: error, of: name)
+            guard isRejection(error) else { throw error }
+            store.record(rejection: error, of: name)
             return nil
         }
     }
 
-    private func isRefusal(_ failure: APIFailure) -> Bool { isOptional && [403, 404].contains(failure.status) }
+    private func isRejection(_ failure: APIFailure) -> Bool { isOptional && [403, 404].contains(failure.status) }
 
     private func readAll(from server: KubernetesClient) async throws(APIFailure) -> String {
         var (objects, position) = ([Object](), ListMeta())
         repeat {
             let rest = position.continue.map { "&continue=\(PercentEncoding.encode($0))" } ?? ""
-            let list: List = try await server.get(path("limit=\(Self.listed)\(rest)"))
+            let list: List = try await server.get(path("limit=\(Self.listLimit)\(rest)"))
             objects += list.items?.compactMap(\.object) ?? []
             position = list.metadata
         } while position.continue?.isEmpty == false
@@ -95,35 +95,35 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
 
     // MARK: Changes
 
-    func follow(_ server: KubernetesClient) async {
+    func run(_ server: KubernetesClient) async {
         var version: String?
-        var pause = Duration.milliseconds(250)
+        var backoff = Duration.milliseconds(250)
         while !Task.isCancelled {
             let began = ContinuousClock.now
             do throws(APIFailure) {
                 // Relist after a copy: replaying older changes would overwrite the member's data.
                 if version == nil || store.isCopied(name) { version = try await list(from: server) }
                 if version != nil { try await watch(server, from: &version) }
-            } catch let failure where isRefusal(failure) {
+            } catch let failure where isRejection(failure) {
                 version = nil
-                store.note(refusal: failure, of: name)
+                store.record(rejection: failure, of: name)
             } catch {
                 // The resourceVersion is too old or too new for the server. Both are normal, and a relist fixes them.
                 if error.status == 410 || error.status == 504 { version = nil }
-                if error.status != 410 { store.note(trouble: error.text, of: name) }
+                if error.status != 410 { store.record(problem: error.message, of: name) }
             }
             // Back off if the attempt ended quickly.
-            pause = .now - began > Self.pauseMax ? .milliseconds(250) : min(pause * 2, Self.pauseMax)
-            try? await Task.sleep(for: pause * Double.random(in: 0.5...1))
+            backoff = .now - began > Self.maxBackoff ? .milliseconds(250) : min(backoff * 2, Self.maxBackoff)
+            try? await Task.sleep(for: backoff * Double.random(in: 0.5...1))
         }
     }
 
     /// Applies events until the server ends the watch, and updates `version` to the last one.
     private func watch(_ server: KubernetesClient, from version: inout String?) async throws(APIFailure) {
         // Probe the server first, because an idle watch does not show that it has recovered.
-        if store.hasTrouble(name) {
+        if store.hasProblem(name) {
             _ = try await server.send("GET", path("limit=1"))
-            store.note(trouble: nil, of: name)
+            store.record(problem: nil, of: name)
         }
         let seconds = Int.random(in: 60...90)
         let events = EventParser(store: store, version: version ?? "")
@@ -161,7 +161,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         /// The maximum line size in bytes.
         ///
         /// No API server stores larger objects.
-        private static var lineMax: Int { 8 << 20 }
+        private static var maxLineSize: Int { 8 << 20 }
 
         private let store: ObjectStore
         private let state: Mutex<(rest: [UInt8], version: String, failure: APIFailure?)>
@@ -184,7 +184,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
                     if state.failure == nil, let version = event?.version { state.version = version }
                 }
                 if state.failure == nil { state.rest += bytes[start...] }
-                if state.rest.count > Self.lineMax { state.failure = apply(nil) }
+                if state.rest.count > Self.maxLineSize { state.failure = apply(nil) }
             }
         }
 
@@ -195,12 +195,12 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
             guard let event else { return APIFailure("sent an invalid watch event", status: 410) }
             if let status = event.status {
                 return APIFailure(
-                    "ended a watch: \(TextSanitizer.of(status.message ?? "", bytesMax: 400))",
+                    "ended a watch: \(TextSanitizer.sanitize(status.message ?? "", maxBytes: 400))",
                     status: status.code
                 )
             }
             if let object = event.object, event.type != "BOOKMARK" {
-                store.change { $0.set(event.type == "DELETED" ? nil : object, at: object.metadata.key) }
+                store.update { $0.set(event.type == "DELETED" ? nil : object, at: object.metadata.key) }
             }
             return nil
         }
@@ -221,9 +221,9 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         return page + "]".utf8
     }
 
-    func copy(_ ask: (_ after: String) async -> [UInt8]?) async -> Bool {
+    func copy(_ fetchPage: (_ after: String) async -> [UInt8]?) async -> Bool {
         var objects: [Object] = []
-        while let bytes = await ask(objects.last?.metadata.key ?? ""),
+        while let bytes = await fetchPage(objects.last?.metadata.key ?? ""),
             let page = try? JSONDecoder().decode([Object].self, from: Data(bytes))
         {
             objects += page

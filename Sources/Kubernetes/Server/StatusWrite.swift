@@ -38,7 +38,7 @@ struct StatusWrite<Kind: GatewayKind>: PendingWrite {
             path: "\(GatewayObject<Kind>.path(in: metadata.namespace))/\(metadata.name)/status",
             // The resourceVersion makes the patch fail if another controller has written since.
             body: Patch(metadata: ["resourceVersion": version], status: next),
-            repetition: IngressReporter.statusInterval
+            resendInterval: IngressReporter.statusInterval
         )
     }
 }

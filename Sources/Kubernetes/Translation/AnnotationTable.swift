@@ -8,23 +8,23 @@ enum AnnotationTable {
         /// The annotation is ignored.
         ///
         /// The string describes the actual behavior.
-        case lost(String)
+        case ignored(String)
         /// Ignored if `false` or `off`.
         ///
         /// Other values match the behavior of Apus.
-        case lostIfOff(String)
+        case ignoredIfOff(String)
         /// An unsupported access restriction, which disables the routes.
         ///
         /// The string is the remedy.
-        case closes(String)
+        case failsClosed(String)
     }
 
-    static let fates: [String: Support] = {
-        var fates: [String: Support] = [:]
-        for (names, fate) in rows {
-            for name in names.split(whereSeparator: \.isWhitespace) { fates["\(name)"] = fate }
+    static let supportByName: [String: Support] = {
+        var supportByName: [String: Support] = [:]
+        for (names, support) in rows {
+            for name in names.split(whereSeparator: \.isWhitespace) { supportByName["\(name)"] = support }
         }
-        return fates
+        return supportByName
     }()
 
     private static let rows: [(names: String, fate: Support)] = [
@@ -76,32 +76,32 @@ enum AnnotationTable {
             fastcgi-params-configmap ssl-prefer-server-ciphers
             """, .unneeded
         ),
-        ("auth-cache-key auth-cache-duration", .lost("the auth service is called for every request")),
-        ("auth-method", .lost("the auth service is called with GET")),
-        ("auth-always-set-cookie", .lost("the auth service's cookies are sent with every response")),
-        ("auth-request-redirect auth-signin-redirect-param", .lost("the return URL is passed in the rd parameter")),
-        ("enable-custom-http-errors", .lost("custom-http-errors names the statuses that are replaced")),
-        ("custom-headers", .lost("these headers are not set; use more_set_headers in configuration-snippet")),
-        ("limit-rate limit-rate-after", .lost("response bandwidth is not limited")),
-        ("mirror-host", .lost("mirrored requests keep the original Host")),
-        ("mirror-request-body", .lostIfOff("mirrored requests include the body")),
-        ("proxy-next-upstream-timeout", .lost("retries are limited by their number")),
-        ("proxy-ssl-ciphers", .lost("the default cipher suites are used")),
-        ("ssl-ciphers", .lost("the listener's cipher suites are used")),
-        ("session-cookie-conditional-samesite-none", .lost("all browsers get the same cookie")),
-        ("upstream-hash-by-subset upstream-hash-by-subset-size", .lost("each key maps to one backend")),
-        ("enable-access-log", .lostIfOff("logging is configured in the log section")),
+        ("auth-cache-key auth-cache-duration", .ignored("the auth service is called for every request")),
+        ("auth-method", .ignored("the auth service is called with GET")),
+        ("auth-always-set-cookie", .ignored("the auth service's cookies are sent with every response")),
+        ("auth-request-redirect auth-signin-redirect-param", .ignored("the return URL is passed in the rd parameter")),
+        ("enable-custom-http-errors", .ignored("custom-http-errors names the statuses that are replaced")),
+        ("custom-headers", .ignored("these headers are not set; use more_set_headers in configuration-snippet")),
+        ("limit-rate limit-rate-after", .ignored("response bandwidth is not limited")),
+        ("mirror-host", .ignored("mirrored requests keep the original Host")),
+        ("mirror-request-body", .ignoredIfOff("mirrored requests include the body")),
+        ("proxy-next-upstream-timeout", .ignored("retries are limited by their number")),
+        ("proxy-ssl-ciphers", .ignored("the default cipher suites are used")),
+        ("ssl-ciphers", .ignored("the listener's cipher suites are used")),
+        ("session-cookie-conditional-samesite-none", .ignored("all browsers get the same cookie")),
+        ("upstream-hash-by-subset upstream-hash-by-subset-size", .ignored("each key maps to one backend")),
+        ("enable-access-log", .ignoredIfOff("logging is configured in the log section")),
         (
             """
             opentelemetry-operation-name opentelemetry-trust-incoming-span enable-opentracing opentracing-trust-incoming-span
-            """, .lost("tracing is configured in the traces section")
+            """, .ignored("tracing is configured in the traces section")
         ),
-        ("stream-snippet", .lost("TCP and UDP need listeners in the node's own configuration")),
+        ("stream-snippet", .ignored("TCP and UDP need listeners in the node's own configuration")),
         (
             "enable-modsecurity modsecurity-snippet",
-            .closes("Apus has no ModSecurity; remove it if the site can run without it")
+            .failsClosed("Apus has no ModSecurity; remove it if the site can run without it")
         ),
-        ("auth-snippet auth-proxy-set-headers", .closes("custom auth requests are not supported; remove it")),
-        ("ssl-passthrough", .closes("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")),
+        ("auth-snippet auth-proxy-set-headers", .failsClosed("custom auth requests are not supported; remove it")),
+        ("ssl-passthrough", .failsClosed("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")),
     ]
 }

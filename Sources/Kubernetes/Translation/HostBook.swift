@@ -10,16 +10,16 @@ struct IngressHostIndex: Sendable {
     }
 
     /// The maximum length in bytes of a URL target for longest-prefix lookups.
-    private static let targetMax = 2_048
+    private static let maxTargetLength = 2_048
 
     private let source: KubernetesSource
     private let defaults: IngressDefaults
     private var hosts: [String: IngressHost] = [:]
     /// The primary and canary Ingresses for each path, oldest first.
-    private var mains: [HostPath: [ServedIngress]] = [:]
+    private var primaries: [HostPath: [ServedIngress]] = [:]
     private var canaries: [HostPath: [ServedIngress]] = [:]
     /// The keys of the Ingresses that use an auth URL, by its host and then its target.
-    private var askers: [String: [String: Set<String>]] = [:]
+    private var authURLUsers: [String: [String: Set<String>]] = [:]
     /// The hosts that changed since the last ``recompute()``.
     private var changed: Set<String> = []
 
@@ -30,87 +30,87 @@ struct IngressHostIndex: Sendable {
     // MARK: Changes
 
     mutating func add(_ served: ServedIngress) {
-        for place in Self.places(of: served) {
+        for hostPath in Self.hostPaths(of: served) {
             func insert(_ list: inout [ServedIngress]) {
                 list.insert(served, at: list.partitionPoint { served.isOlder(than: $0) })
             }
-            if served.isCanary { insert(&canaries[place, default: []]) } else { insert(&mains[place, default: []]) }
+            if served.isCanary { insert(&canaries[hostPath, default: []]) } else { insert(&primaries[hostPath, default: []]) }
         }
         for (host, use) in Self.uses(of: served) {
             hosts[host, default: IngressHost()].insert(use)
             changed.insert(host)
         }
-        if let url = askedURL(of: served) { askers[url.host, default: [:]][url.path, default: []].insert(served.key) }
+        if let url = authEndpoint(of: served) { authURLUsers[url.host, default: [:]][url.path, default: []].insert(served.key) }
     }
 
     /// Removes an Ingress that was added.
     mutating func remove(_ served: ServedIngress) {
-        for place in Self.places(of: served) {
+        for hostPath in Self.hostPaths(of: served) {
             func remove(_ list: inout [ServedIngress]?) {
                 list?.removeAll { $0 === served }
                 if list?.isEmpty == true { list = nil }
             }
-            if served.isCanary { remove(&canaries[place]) } else { remove(&mains[place]) }
+            if served.isCanary { remove(&canaries[hostPath]) } else { remove(&primaries[hostPath]) }
         }
         for (host, use) in Self.uses(of: served) {
             hosts[host]?.remove(use)
             changed.insert(host)
         }
-        guard let url = askedURL(of: served) else { return }
-        askers[url.host]?[url.path]?.remove(served.key)
-        if askers[url.host]?[url.path]?.isEmpty == true { askers[url.host]?[url.path] = nil }
-        if askers[url.host]?.isEmpty == true { askers[url.host] = nil }
+        guard let url = authEndpoint(of: served) else { return }
+        authURLUsers[url.host]?[url.path]?.remove(served.key)
+        if authURLUsers[url.host]?[url.path]?.isEmpty == true { authURLUsers[url.host]?[url.path] = nil }
+        if authURLUsers[url.host]?.isEmpty == true { authURLUsers[url.host] = nil }
     }
 
     /// The keys of an Ingress's canaries or primaries, and of Ingresses whose auth URL it serves.
-    func neighbours(of served: ServedIngress) -> [String] {
-        Self.places(of: served).flatMap { place in
-            let asking = (askers[place.host] ?? [:]).filter { target, _ in
-                guard target.hasPrefix(place.path) else { return false }
+    func relatedIngresses(of served: ServedIngress) -> [String] {
+        Self.hostPaths(of: served).flatMap { hostPath in
+            let asking = (authURLUsers[hostPath.host] ?? [:]).filter { target, _ in
+                guard target.hasPrefix(hostPath.path) else { return false }
                 // Ignore this path if a longer one in the same namespace matches the URL.
-                let longest = longestPath(for: HostPath(host: place.host, path: target), in: served.namespace)
-                return longest?.path.text.count ?? 0 <= place.path.count
+                let longest = longestPath(for: HostPath(host: hostPath.host, path: target), in: served.namespace)
+                return longest?.path.text.count ?? 0 <= hostPath.path.count
             }
-            return ((served.isCanary ? mains[place] : canaries[place]) ?? []).map(\.key) + asking.flatMap(\.value)
+            return ((served.isCanary ? primaries[hostPath] : canaries[hostPath]) ?? []).map(\.key) + asking.flatMap(\.value)
         }
     }
 
     /// Recomputes the summaries of changed hosts.
     ///
     /// Returns the keys of the affected Ingresses.
-    mutating func settle() -> Set<String> {
-        var (concerned, others) = (Set<String>(), changed.filter { !$0.hasPrefix("*") })
+    mutating func recompute() -> Set<String> {
+        var (affected, others) = (Set<String>(), changed.filter { !$0.hasPrefix("*") })
         var wildcards: Set<String> = []
         for wildcard in changed.subtracting(others) {
             let first = hosts[wildcard]?.summary.first
-            settle(wildcard, concerned: &concerned)
+            recompute(wildcard, affected: &affected)
             if hosts[wildcard]?.summary.first != first { wildcards.insert(wildcard) }
         }
         if source.hasExclusiveHosts, !wildcards.isEmpty {
             others.formUnion(hosts.keys.filter { wildcards.contains(Self.wildcard(above: $0)) })
         }
-        for host in others { settle(host, concerned: &concerned) }
+        for host in others { recompute(host, affected: &affected) }
         changed = []
-        return concerned
+        return affected
     }
 
-    private mutating func settle(_ name: String, concerned: inout Set<String>) {
+    private mutating func recompute(_ name: String, affected: inout Set<String>) {
         guard var host = hosts.removeValue(forKey: name) else { return }
         let before = host.summary
         let wildcard = name.isEmpty ? nil : hosts[Self.wildcard(above: name)]?.summary.first
         host.summarize(isExclusive: source.hasExclusiveHosts, wildcard: wildcard)
-        if !host.uses.isEmpty { hosts[name] = host }
+        if !host.claims.isEmpty { hosts[name] = host }
         let after = host.summary
         guard before != after else { return }
         let hasOtherOwner = before.owner != after.owner
-        if hasOtherOwner { for keys in (askers[name] ?? [:]).values { concerned.formUnion(keys) } }
-        for use in host.uses {
+        if hasOtherOwner { for keys in (authURLUsers[name] ?? [:]).values { affected.formUnion(keys) } }
+        for use in host.claims {
             if hasOtherOwner, source.hasExclusiveHosts {
-                concerned.formUnion([use.served.key] + neighbours(of: use.served))
-            } else if before.facts(for: use.served, hasTLS: use.hasTLS)
-                != after.facts(for: use.served, hasTLS: use.hasTLS)
+                affected.formUnion([use.served.key] + relatedIngresses(of: use.served))
+            } else if before.hostInfo(for: use.served, hasTLS: use.hasTLS)
+                != after.hostInfo(for: use.served, hasTLS: use.hasTLS)
             {
-                concerned.insert(use.served.key)
+                affected.insert(use.served.key)
             }
         }
     }
@@ -118,19 +118,19 @@ struct IngressHostIndex: Sendable {
     private static func uses(of served: ServedIngress) -> [(host: String, use: IngressHost.Claim)] {
         guard !served.isCanary else { return [] }
         return served.hosts.map { ($0, IngressHost.Claim($0, by: served, isAlias: false)) }
-            + Set(served.furtherHosts).map { ($0, IngressHost.Claim($0, by: served, isAlias: true)) }
+            + Set(served.extraHosts).map { ($0, IngressHost.Claim($0, by: served, isAlias: true)) }
     }
 
     /// The Ingress's paths, plus the root of each host if it has a default backend.
-    private static func places(of served: ServedIngress) -> Set<HostPath> {
+    private static func hostPaths(of served: ServedIngress) -> Set<HostPath> {
         let roots = served.hasDefaultBackend && !served.isCanary ? served.hosts.map { HostPath(host: $0, path: "/") } : []
         return Set(served.paths.map { HostPath(host: $0.host, path: $0.text) } + roots)
     }
 
     /// The host and target of the Ingress's auth URL, if any.
-    private func askedURL(of served: ServedIngress) -> HostPath? {
+    private func authEndpoint(of served: ServedIngress) -> HostPath? {
         served.authService(defaults: defaults).map {
-            HostPath(host: $0.isOwnHost ? served.hosts[0] : $0.host, path: $0.target)
+            HostPath(host: $0.usesRequestHost ? served.hosts[0] : $0.host, path: $0.target)
         }
     }
 
@@ -145,35 +145,35 @@ struct IngressHostIndex: Sendable {
     /// The translation context of an Ingress, except for Services and Secrets.
     ///
     /// `hasWildcardRoutes`: Whether any catch-all or wildcard routes exist.
-    func surroundings(of served: ServedIngress, hasWiderRoutes: Bool) -> IngressContext {
-        var surroundings = IngressContext(served: served, defaults: defaults)
+    func context(of served: ServedIngress, hasWildcardRoutes: Bool) -> IngressContext {
+        var context = IngressContext(served: served, defaults: defaults)
         guard !served.isCanary else {
-            surroundings.hasMain = Self.places(of: served).contains { path(at: $0, in: served.namespace) != nil }
-            return surroundings
+            context.hasPrimary = Self.hostPaths(of: served).contains { path(at: $0, in: served.namespace) != nil }
+            return context
         }
         func note(_ host: String) {
-            surroundings.hosts[host] = hosts[host]?.summary.facts(for: served, hasTLS: served.tls(for: host) != nil)
+            context.hosts[host] = hosts[host]?.summary.hostInfo(for: served, hasTLS: served.tls(for: host) != nil)
         }
         for host in served.hosts {
-            surroundings.refusedHosts[host] = otherOwner(of: host, than: served.namespace)
-            if surroundings.refusedHosts[host] == nil { note(host) }
+            context.deniedHosts[host] = otherOwner(of: host, than: served.namespace)
+            if context.deniedHosts[host] == nil { note(host) }
         }
-        for alias in served.furtherHosts where hosts[alias]?.summary.first?.served.key == served.key { note(alias) }
+        for alias in served.extraHosts where hosts[alias]?.summary.first?.served.key == served.key { note(alias) }
         var seen: Set<String> = []
-        surroundings.canaries = Self.places(of: served).filter { surroundings.refusedHosts[$0.host] == nil }
+        context.canaries = Self.hostPaths(of: served).filter { context.deniedHosts[$0.host] == nil }
             .flatMap { canaries[$0] ?? [] }
             .filter { $0.namespace == served.namespace && seen.insert($0.key).inserted }
             .sorted { $0.isOlder(than: $1) }
-        surroundings.authService = askedURL(of: served).flatMap { service(at: $0, for: served) }
-        surroundings.hasWiderRoutes = hasWiderRoutes
-        return surroundings
+        context.authService = authEndpoint(of: served).flatMap { service(at: $0, for: served) }
+        context.hasWildcardRoutes = hasWildcardRoutes
+        return context
     }
 
     /// The oldest Ingress in the namespace that has the path and may use its host.
-    private func path(at place: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)? {
-        guard let all = mains[place], otherOwner(of: place.host, than: namespace) == nil else { return nil }
+    private func path(at hostPath: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)? {
+        guard let all = primaries[hostPath], otherOwner(of: hostPath.host, than: namespace) == nil else { return nil }
         for served in all where served.namespace == namespace {
-            guard let path = served.paths.first(where: { $0.host == place.host && $0.text == place.path }) else {
+            guard let path = served.paths.first(where: { $0.host == hostPath.host && $0.text == hostPath.path }) else {
                 continue
             }
             return (served, path)
@@ -184,7 +184,7 @@ struct IngressHostIndex: Sendable {
     /// The longest path in the namespace that is a prefix of the URL.
     private func longestPath(for url: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
     {
-        guard url.path.utf8.count <= Self.targetMax else { return nil }
+        guard url.path.utf8.count <= Self.maxTargetLength else { return nil }
         for end in url.path.indices.reversed() {
             if let found = path(at: HostPath(host: url.host, path: String(url.path[...end])), in: namespace) {
                 return found

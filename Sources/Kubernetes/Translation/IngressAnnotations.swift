@@ -12,16 +12,16 @@ final class IngressAnnotations {
     private let all: [String: String]
     /// Defaults from the ConfigMap.
     private let defaults: [String: String]
-    private(set) var faults: [FragmentError] = []
+    private(set) var diagnostics: [FragmentError] = []
     /// Whether all routes are disabled because an access rule cannot be applied.
-    private(set) var isClosed = false
+    private(set) var isDisabled = false
 
     init(_ all: [String: String], of origin: String, defaults: [String: String]) {
         (self.all, self.origin, self.defaults) = (all, origin, defaults)
     }
 
     /// Whether an annotation is relevant to an Ingress controller.
-    static func isForControllers(_ key: String) -> Bool {
+    static func isRelevant(_ key: String) -> Bool {
         key == classKey || key.hasPrefix(prefix) || foreignPrefixes.contains(where: key.hasPrefix)
             || key.hasPrefix("cert-manager.io/") || key == "kubernetes.io/tls-acme"
     }
@@ -29,12 +29,12 @@ final class IngressAnnotations {
     /// The annotation's value, ignoring the ConfigMap.
     ///
     /// Nil if it is missing or empty.
-    func own(_ name: String) -> String? { (all[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
+    func explicitValue(_ name: String) -> String? { (all[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
 
-    subscript(name: String) -> String? { own(name) ?? defaults[name] }
+    subscript(name: String) -> String? { explicitValue(name) ?? defaults[name] }
 
     /// Parses a boolean like Go's `strconv.ParseBool`.
-    static func truth(_ text: String?) -> Bool? {
+    static func bool(_ text: String?) -> Bool? {
         switch text?.trimmed {
         case "1", "t", "T", "true", "TRUE", "True": true
         case "0", "f", "F", "false", "FALSE", "False": false
@@ -42,7 +42,7 @@ final class IngressAnnotations {
         }
     }
 
-    func truth(_ name: String) -> Bool? { read(name, expecting: "true or false", Self.truth) }
+    func bool(_ name: String) -> Bool? { read(name, expecting: "true or false", Self.bool) }
 
     func integer(_ name: String, in range: ClosedRange<Int>) -> Int? {
         read(name, expecting: "a number from \(range.lowerBound) to \(range.upperBound), without a unit") { text in
@@ -68,41 +68,41 @@ final class IngressAnnotations {
     }
 
     /// Reports a warning about an annotation or a field of the Ingress.
-    func warn(_ subject: String, _ message: String) { note(subject, message, isWarning: true) }
+    func warn(_ subject: String, _ message: String) { record(subject, message, isWarning: true) }
 
     /// Reports an access rule that cannot be applied, and disables the routes.
-    func close(_ subject: String, _ message: String) {
-        isClosed = true
-        note(subject, "\(message); until then the routes return 503", isWarning: false)
+    func failClosed(_ subject: String, _ message: String) {
+        isDisabled = true
+        record(subject, "\(message); until then the routes return 503", isWarning: false)
     }
 
     /// Reports an error that affects only part of the Ingress.
-    func refuse(_ subject: String, _ message: String) { note(subject, message, isWarning: false) }
+    func reportError(_ subject: String, _ message: String) { record(subject, message, isWarning: false) }
 
-    private func note(_ subject: String, _ message: String, isWarning: Bool) {
-        let fault = FragmentError(
+    private func record(_ subject: String, _ message: String, isWarning: Bool) {
+        let diagnostic = FragmentError(
             origin: origin,
-            path: TextSanitizer.of(subject, bytesMax: 128),
-            message: TextSanitizer.of(message, bytesMax: 768),
+            path: TextSanitizer.sanitize(subject, maxBytes: 128),
+            message: TextSanitizer.sanitize(message, maxBytes: 768),
             isWarning: isWarning
         )
-        if faults.count < 64, !faults.contains(fault) { faults.append(fault) }
+        if diagnostics.count < 64, !diagnostics.contains(diagnostic) { diagnostics.append(diagnostic) }
     }
 
     /// Reports unsupported and unknown annotations.
-    func review() {
+    func reportUnsupported() {
         for (key, value) in all.sorted(by: { $0.key < $1.key }) {
             if Self.foreignPrefixes.contains(where: key.hasPrefix) {
                 warn(key, "has no effect, as in ingress-nginx, whose annotations begin with \(Self.prefix)")
             }
             guard key.hasPrefix(Self.prefix) else { continue }
             let name = String(key.dropFirst(Self.prefix.count))
-            let isOff = value.trimmed.isEmpty || value.trimmed == "off" || Self.truth(value) == false
-            switch AnnotationTable.fates[name] {
+            let isOff = value.trimmed.isEmpty || value.trimmed == "off" || Self.bool(value) == false
+            switch AnnotationTable.supportByName[name] {
             case .applied, .unneeded: break
-            case .lost(let consequence): if !isOff { warn(name, "has no effect: \(consequence)") }
-            case .lostIfOff(let consequence): if isOff { warn(name, "has no effect: \(consequence)") }
-            case .closes(let remedy): if !isOff { close(name, remedy) }
+            case .ignored(let consequence): if !isOff { warn(name, "has no effect: \(consequence)") }
+            case .ignoredIfOff(let consequence): if isOff { warn(name, "has no effect: \(consequence)") }
+            case .failsClosed(let remedy): if !isOff { failClosed(name, remedy) }
             case nil:
                 let hint = name.contains("limit") ? "; no limit applies unless you set limit-rps or limit-rpm" : ""
                 warn(name, "is not an ingress-nginx annotation and has no effect\(hint)")

@@ -12,12 +12,12 @@ struct IngressDefaults: Equatable, Sendable {
         "whitelist-source-range", "denylist-source-range", "service-upstream",
     ]
     /// Other keys that the translation of each Ingress reads.
-    private static let others: Set<String> = [
+    private static let globalKeys: Set<String> = [
         "hsts", "hsts-max-age", "hsts-include-subdomains", "hsts-preload", "http-redirect-code", "hide-headers",
         "use-gzip", "global-auth-url", "global-auth-signin", "global-auth-response-headers", "block-cidrs",
     ]
     /// Keys about the proxies in front of the node.
-    private static let fronts: Set<String> = [
+    private static let trustedProxyKeys: Set<String> = [
         "use-forwarded-headers", "enable-real-ip", "use-proxy-protocol", "proxy-real-ip-cidr",
     ]
     /// Keys that are safe to ignore.
@@ -28,7 +28,7 @@ struct IngressDefaults: Equatable, Sendable {
         "enable-underscores-in-headers", "worker-processes",
     ]
     /// Access restrictions that Apus cannot apply.
-    private static let guards: Set<String> = [
+    private static let unsupportedAccessKeys: Set<String> = [
         "enable-modsecurity", "block-user-agents", "block-referers", "global-auth-snippet",
     ]
     /// The equivalent apus.yaml setting for each key.
@@ -42,45 +42,45 @@ struct IngressDefaults: Equatable, Sendable {
     /// The keys that the translation of an Ingress reads.
     private(set) var values: [String: String] = [:]
     /// An unsupported key that restricts access to all sites, if any.
-    private(set) var closingKey: String?
+    private(set) var unsupportedAccessKey: String?
 
     init() {}
 
     init(_ data: [String: String]) {
-        values = data.filter { Self.annotations.contains($0.key) || Self.others.contains($0.key) }
+        values = data.filter { Self.annotations.contains($0.key) || Self.globalKeys.contains($0.key) }
             .mapValues(\.trimmed).filter { !$0.value.isEmpty }
-        closingKey = data.keys.sorted().first { Self.restricts($0, data[$0] ?? "") }
+        unsupportedAccessKey = data.keys.sorted().first { Self.restricts($0, data[$0] ?? "") }
     }
 
     private static func restricts(_ key: String, _ value: String) -> Bool {
-        guard !value.trimmed.isEmpty, IngressAnnotations.truth(value) != false else { return false }
-        return key.hasSuffix("-snippet") && !guards.contains(key)
-            ? NginxFragment.snippet(value)?.restrictsAccess ?? true : guards.contains(key)
+        guard !value.trimmed.isEmpty, IngressAnnotations.bool(value) != false else { return false }
+        return key.hasSuffix("-snippet") && !unsupportedAccessKeys.contains(key)
+            ? NginxFragment.snippet(value)?.restrictsAccess ?? true : unsupportedAccessKeys.contains(key)
     }
 
     /// The listener settings from a ConfigMap, with its errors and warnings.
-    static func part(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationFragment, faults: [FragmentError]) {
+    static func fragment(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationFragment, faults: [FragmentError]) {
         let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
         let reader = IngressAnnotations([:], of: origin, defaults: data)
         for key in data.keys.sorted()
-        where ![annotations, others, fronts, unneeded].contains(where: { $0.contains(key) }) {
+        where ![annotations, globalKeys, trustedProxyKeys, unneeded].contains(where: { $0.contains(key) }) {
             if restricts(key, data[key] ?? "") {
-                reader.close(key, "is an unsupported access restriction; remove it")
+                reader.failClosed(key, "is an unsupported access restriction; remove it")
             } else {
                 reader.warn(key, "has no effect" + (fileKeys[key].map { "; set \($0) in apus.yaml" } ?? ""))
             }
         }
         let named = reader.list("proxy-real-ip-cidr")
         let proxies = Setting.list((named.isEmpty ? ["0.0.0.0/0", "::/0"] : named).map(Setting.text))
-        var front = Settings()
-        if reader.truth("use-proxy-protocol") == true { front["accept_proxy"] = proxies }
-        if reader.truth("use-forwarded-headers") == true || reader.truth("enable-real-ip") == true {
-            front["trusted_proxies"] = proxies
+        var proxySettings = Settings()
+        if reader.bool("use-proxy-protocol") == true { proxySettings["accept_proxy"] = proxies }
+        if reader.bool("use-forwarded-headers") == true || reader.bool("enable-real-ip") == true {
+            proxySettings["trusted_proxies"] = proxies
         }
         var settings = Settings()
-        if !front.isEmpty { for name in listeners { settings[["listeners", name]] = .mapping(front) } }
-        var part = ConfigurationFragment(origin: origin, created: 0, settings: settings)
-        (part.source, part.isOperators) = (.kubernetes, true)
-        return (part, reader.faults)
+        if !proxySettings.isEmpty { for name in listeners { settings[["listeners", name]] = .mapping(proxySettings) } }
+        var fragment = ConfigurationFragment(origin: origin, created: 0, settings: settings)
+        (fragment.source, fragment.isOperatorOwned) = (.kubernetes, true)
+        return (fragment, reader.diagnostics)
     }
 }

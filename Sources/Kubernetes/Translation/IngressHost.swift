@@ -30,38 +30,38 @@ struct IngressHost: Sendable {
         /// The owner's oldest Ingresses with `tls`, with an unsupported host-wide restriction, and with a
         /// `defaultBackend`.
         var secured: ServedIngress?
-        var closed: ServedIngress?
+        var disabledBy: ServedIngress?
         var fallback: ServedIngress?
         /// The namespaces whose Ingresses turn the host's paths into regexes.
-        var expressionUsers: Set<String> = []
+        var regexNamespaces: Set<String> = []
         var hasRoot = false
 
         /// Only the details that affect one Ingress, so that a change retranslates few Ingresses.
-        func facts(for served: ServedIngress, hasTLS: Bool) -> IngressHostInfo {
+        func hostInfo(for served: ServedIngress, hasTLS: Bool) -> IngressHostInfo {
             IngressHostInfo(
                 isFirst: first?.served.key == served.key,
-                ownerOfTLS: hasTLS && owner != served.namespace ? owner : nil,
+                tlsOwner: hasTLS && owner != served.namespace ? owner : nil,
                 isSecured: secured != nil,
                 hasCertificate: secured?.key == served.key,
-                closer: closed?.key,
+                disabledBy: disabledBy?.key,
                 hasFallback: fallback != nil,
                 isFallback: fallback?.key == served.key,
-                hasExpressions: !expressionUsers.isEmpty,
-                hasOwnExpressions: expressionUsers.contains(served.namespace),
+                usesRegex: !regexNamespaces.isEmpty,
+                namespaceUsesRegex: regexNamespaces.contains(served.namespace),
                 hasRoot: hasRoot
             )
         }
     }
 
     /// The claims in order of precedence.
-    private(set) var uses: [Claim] = []
+    private(set) var claims: [Claim] = []
     /// As of the last ``summarize(isExclusive:wildcard:)``.
     private(set) var summary = Summary()
 
-    mutating func insert(_ use: Claim) { uses.insert(use, at: uses.partitionPoint { use < $0 }) }
+    mutating func insert(_ claim: Claim) { claims.insert(claim, at: claims.partitionPoint { claim < $0 }) }
 
     /// Removes a claim, which must be present.
-    mutating func remove(_ use: Claim) { uses.remove(at: uses.partitionPoint { use <= $0 }) }
+    mutating func remove(_ claim: Claim) { claims.remove(at: claims.partitionPoint { claim <= $0 }) }
 
     /// Updates the summary.
     ///
@@ -69,23 +69,23 @@ struct IngressHost: Sendable {
     /// wildcard.
     mutating func summarize(isExclusive: Bool, wildcard: Claim?) {
         var summary = Summary()
-        if isExclusive, let wildcard, let first = uses.first, wildcard < first {
+        if isExclusive, let wildcard, let first = claims.first, wildcard < first {
             summary.owner = wildcard.served.namespace
         }
-        for use in uses {
-            guard !use.isAlias || summary.first == nil else { break }
-            let served = use.served
+        for claim in claims {
+            guard !claim.isAlias || summary.first == nil else { break }
+            let served = claim.served
             summary.owner = summary.owner ?? served.namespace
             if summary.owner == served.namespace {
-                summary.first = summary.first ?? use
-                if use.hasTLS { summary.secured = summary.secured ?? served }
-                if served.closesHosts { summary.closed = summary.closed ?? served }
+                summary.first = summary.first ?? claim
+                if claim.hasTLS { summary.secured = summary.secured ?? served }
+                if served.disablesHosts { summary.disabledBy = summary.disabledBy ?? served }
                 if served.hasDefaultBackend { summary.fallback = summary.fallback ?? served }
             } else if isExclusive {
                 continue
             }
-            if served.usesExpressions { summary.expressionUsers.insert(served.namespace) }
-            summary.hasRoot = summary.hasRoot || use.hasRoot
+            if served.usesRegex { summary.regexNamespaces.insert(served.namespace) }
+            summary.hasRoot = summary.hasRoot || claim.hasRoot
         }
         self.summary = summary
     }
@@ -96,18 +96,18 @@ struct IngressHostInfo: Equatable, Sendable {
     /// Whether this Ingress is the oldest on the host.
     var isFirst: Bool
     /// The namespace that claimed the host first, if that overrides this Ingress's `tls`.
-    var ownerOfTLS: String?
+    var tlsOwner: String?
     /// Whether any Ingress has `tls` for the host, and whether this one provides the certificate.
     var isSecured: Bool
     var hasCertificate: Bool
     /// The key of an Ingress whose restriction of the whole host cannot be applied.
-    var closer: String?
+    var disabledBy: String?
     /// Whether any Ingress has a `defaultBackend`, and whether this one's is used.
     var hasFallback: Bool
     var isFallback: Bool
     /// Whether any Ingress enables regex paths, and whether one in this namespace does.
-    var hasExpressions: Bool
-    var hasOwnExpressions: Bool
+    var usesRegex: Bool
+    var namespaceUsesRegex: Bool
     /// Whether the host has a catch-all path.
     var hasRoot: Bool
 }

@@ -7,12 +7,12 @@ package struct IngressReview {
         /// `NAMESPACE/NAME`.
         package var name: String
         /// Empty if the Ingress is fully supported.
-        package var faults: [FragmentError]
+        package var diagnostics: [FragmentError]
     }
 
     private var objects = KubernetesObjects()
     /// Skipped Ingresses, with the reason for each.
-    private var others: [String: String] = [:]
+    private var skipped: [String: String] = [:]
 
     package init() {}
 
@@ -48,18 +48,18 @@ package struct IngressReview {
         let metadata = document["metadata"]
         let key = "\(metadata?["namespace"]?.text ?? "default")/\(metadata?["name"]?.text ?? "")"
         guard document["apiVersion"]?.text == "networking.k8s.io/v1" else {
-            others[key] = "has an unsupported apiVersion; use networking.k8s.io/v1"
+            skipped[key] = "has an unsupported apiVersion; use networking.k8s.io/v1"
             return
         }
         guard let json = try? JSONEncoder().encode(Manifest(document: document)),
             var ingress = try? JSONDecoder().decode(Ingress.self, from: json)
         else {
-            others[key] = "is not a valid Ingress; see kubectl explain ingress"
+            skipped[key] = "is not a valid Ingress; see kubectl explain ingress"
             return
         }
         let name = ingress.spec.ingressClassName ?? ingress.metadata.annotations?[IngressAnnotations.classKey]
         if let name, !name.contains("nginx") {
-            others[key] = "has the class \(name), which belongs to another controller"
+            skipped[key] = "has the class \(name), which belongs to another controller"
             return
         }
         // Treat every nginx class as served.
@@ -75,18 +75,18 @@ package struct IngressReview {
         guard let file = try? Configuration.load(yaml: text, file: "", checkRegex: checkRegex),
             let source = file.kubernetes
         else { preconditionFailure("the minimal Kubernetes configuration is invalid") }
-        var (translator, merger) = (IngressTranslator(source, knowsAll: false, checkRegex: checkRegex), FragmentMerger())
+        var (translator, merger) = (IngressTranslator(source, resolvesReferences: false, checkRegex: checkRegex), FragmentMerger())
         var outcome = KubernetesTranslation()
-        let (changes, listeners) = (ObjectChanges(concernAll: true), IngressRouteBuilder.Listener.all(of: file))
+        let (changes, listeners) = (ObjectChanges(affectsAll: true), IngressRouteBuilder.Listener.all(of: file))
         translator.translate(objects, after: changes, for: listeners, into: &outcome)
         outcome.finish()
-        let faults = outcome.state.faults + merger.join(outcome.state.parts, to: file, checkRegex: checkRegex).faults
-        let byOrigin = Dictionary(grouping: faults, by: \.origin)
-        let served = outcome.served.map { Finding(name: $0, faults: byOrigin["ingress \($0)"] ?? []) }
-        let rest = others.map { key, reason in
+        let diagnostics = outcome.state.diagnostics + merger.merge(outcome.state.fragments, to: file, checkRegex: checkRegex).faults
+        let byOrigin = Dictionary(grouping: diagnostics, by: \.origin)
+        let served = outcome.served.map { Finding(name: $0, diagnostics: byOrigin["ingress \($0)"] ?? []) }
+        let rest = skipped.map { key, reason in
             Finding(
                 name: key,
-                faults: [FragmentError(origin: "ingress \(key)", path: "", message: reason, isWarning: true)]
+                diagnostics: [FragmentError(origin: "ingress \(key)", path: "", message: reason, isWarning: true)]
             )
         }
         return (served + rest).sorted { $0.name < $1.name }
@@ -96,7 +96,7 @@ package struct IngressReview {
 extension IngressRouteBuilder.Listener {
     static func all(of file: Configuration) -> [Self] {
         file.listeners(of: .kubernetes).map {
-            Self(name: $0.name, isSecure: $0.tls != nil, ordersCertificates: $0.tls?.followsRoutes == true)
+            Self(name: $0.name, isSecure: $0.tls != nil, ordersCertificates: $0.tls?.ordersForRouteHosts == true)
         }
     }
 }

@@ -11,18 +11,18 @@ struct IngressAccess {
     /// Empty for no restriction.
     var allowed: [Setting] = []
     /// The route's authentication setting.
-    var proof = Settings()
+    var auth = Settings()
     /// Whether authentication comes from the ConfigMap instead of the Ingress.
-    var isProofGlobal = false
+    var isAuthGlobal = false
     /// Whether either an allowed address or valid credentials are sufficient.
-    var acceptsEither = false
+    var satisfiesAny = false
     var limits = Settings()
 
     /// Applies the access rules to the target routes.
     ///
     /// `isACMEChallenge`: ACME challenge paths are exempt from global authentication.
-    func routes(_ targets: [Settings], at match: Settings, isChallenge: Bool) -> [Settings] {
-        func refusal(of clients: Setting) -> Settings {
+    func routes(_ targets: [Settings], at match: Settings, isACMEChallenge: Bool) -> [Settings] {
+        func rejection(of clients: Setting) -> Settings {
             IngressRouteBuilder.route(match, ["match": ["client": clients], "respond": ["status": 403]])
         }
         func guarded(by keys: Settings) -> [Settings] {
@@ -34,14 +34,14 @@ struct IngressAccess {
                 return route
             }
         }
-        let proof = isChallenge && isProofGlobal ? Settings() : proof
-        let refusals = denied.isEmpty ? [] : [refusal(of: .list(denied))]
-        guard !allowed.isEmpty else { return refusals + guarded(by: proof) }
-        guard acceptsEither, !proof.isEmpty else {
-            return refusals + [refusal(of: ["not": .list(allowed)])] + guarded(by: proof)
+        let auth = isACMEChallenge && isAuthGlobal ? Settings() : auth
+        let rejections = denied.isEmpty ? [] : [rejection(of: .list(denied))]
+        guard !allowed.isEmpty else { return rejections + guarded(by: auth) }
+        guard satisfiesAny, !auth.isEmpty else {
+            return rejections + [rejection(of: ["not": .list(allowed)])] + guarded(by: auth)
         }
         let known: Setting = ["match": ["client": .list(allowed)]]
-        return refusals + guarded(by: known.settings) + guarded(by: proof)
+        return rejections + guarded(by: known.settings) + guarded(by: auth)
     }
 }
 
@@ -52,31 +52,31 @@ extension IngressRouteBuilder {
     func access() -> IngressAccess {
         var access = IngressAccess()
         access.denied = networks("denylist-source-range") + networks("block-cidrs")
-        let isNew = annotations.own("allowlist-source-range") != nil
+        let isNew = annotations.explicitValue("allowlist-source-range") != nil
         access.allowed = networks(isNew ? "allowlist-source-range" : "whitelist-source-range")
-        access.acceptsEither = annotations["satisfy"] == "any"
-        access.proof["basic_auth"] = passwords
-        access.isProofGlobal = served.authURL == nil && access.proof.isEmpty
-        access.proof["forward_auth"] = service
-        if access.proof.entries.count > 1 {
-            annotations.close("auth-type", "basic and external authentication cannot be combined; remove one")
+        access.satisfiesAny = annotations["satisfy"] == "any"
+        access.auth["basic_auth"] = basicAuth
+        access.isAuthGlobal = served.authURL == nil && access.auth.isEmpty
+        access.auth["forward_auth"] = forwardAuth
+        if access.auth.entries.count > 1 {
+            annotations.failClosed("auth-type", "basic and external authentication cannot be combined; remove one")
         }
         access.limits = limits
         for name in ["configuration-snippet", "server-snippet"] {
             guard let text = annotations[name] else { continue }
             guard let snippet = NginxFragment.snippet(text) else {
-                annotations.close(name, "is not valid nginx syntax; correct or remove it")
+                annotations.failClosed(name, "is not valid nginx syntax; correct or remove it")
                 continue
             }
             guard snippet.restrictsAccess else { continue }
-            let lost = snippet.lost.joined(separator: ", ")
-            annotations.close(name, "may restrict access by \(lost), which is not applied; use annotations instead")
+            let lost = snippet.unsupportedDirectives.joined(separator: ", ")
+            annotations.failClosed(name, "may restrict access by \(lost), which is not applied; use annotations instead")
         }
         if ServedIngress.needsClientCertificates(annotations) {
-            annotations.close("auth-tls-secret", "client certificates can only be required per listener; remove it")
+            annotations.failClosed("auth-tls-secret", "client certificates can only be required per listener; remove it")
         }
-        if let key = surroundings.defaults.closingKey {
-            annotations.close("configmap", "its key \(key) cannot be applied; have the node's operator remove it")
+        if let key = context.defaults.unsupportedAccessKey {
+            annotations.failClosed("configmap", "its key \(key) cannot be applied; have the node's operator remove it")
         }
         checkRewrite()
         return access
@@ -85,7 +85,7 @@ extension IngressRouteBuilder {
     private func networks(_ name: String) -> [Setting] {
         annotations.list(name).compactMap { text in
             guard let network = Self.network(text) else {
-                annotations.close(name, "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it")
+                annotations.failClosed(name, "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it")
                 return nil
             }
             return .text(network)
@@ -103,19 +103,19 @@ extension IngressRouteBuilder {
     }
 
     /// Checks that a Secret is in the Ingress's namespace, and disables the Ingress if not.
-    func isOwnSecret(_ name: String, of annotation: String) -> Bool {
+    func isInSameNamespace(_ name: String, of annotation: String) -> Bool {
         let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
-        if !isOwn { annotations.close(annotation, "names another namespace; copy the Secret into this one") }
+        if !isOwn { annotations.failClosed(annotation, "names another namespace; copy the Secret into this one") }
         return isOwn
     }
 
-    private var passwords: Setting? {
+    private var basicAuth: Setting? {
         guard let type = annotations["auth-type"] else { return nil }
         guard type == "basic", let name = annotations["auth-secret"] else {
-            annotations.close("auth-type", "must be basic, with a Secret in auth-secret; correct it")
+            annotations.failClosed("auth-type", "must be basic, with a Secret in auth-secret; correct it")
             return nil
         }
-        guard isOwnSecret(name, of: "auth-secret"), let secrets = surroundings.secrets else { return nil }
+        guard isInSameNamespace(name, of: "auth-secret"), let secrets = context.secrets else { return nil }
         let text = { (key: String) in String(decoding: secrets[name]?[key] ?? [], as: UTF8.self) }
         var users = Settings()
         if annotations["auth-secret-type"] == "auth-map" {
@@ -127,7 +127,7 @@ extension IngressRouteBuilder {
             }
         }
         guard !users.isEmpty else {
-            annotations.close("auth-secret", "the Secret is missing, or has no users in its key auth; create it")
+            annotations.failClosed("auth-secret", "the Secret is missing, or has no users in its key auth; create it")
             return nil
         }
         var keys = Settings()
@@ -137,44 +137,44 @@ extension IngressRouteBuilder {
     }
 
     /// The `forward_auth` setting from `auth-url`.
-    private var service: Setting? {
+    private var forwardAuth: Setting? {
         let isGlobal = served.authURL == nil
         let prefix = isGlobal ? "global-" : ""
-        guard !isGlobal || annotations.truth("enable-global-auth") != false, let text = annotations[prefix + "auth-url"]
+        guard !isGlobal || annotations.bool("enable-global-auth") != false, let text = annotations[prefix + "auth-url"]
         else { return nil }
         guard let url = ServiceURL(text), !url.target.contains("$") else {
-            annotations.close(prefix + "auth-url", "must be a URL without variables in its path; correct it")
+            annotations.failClosed(prefix + "auth-url", "must be a URL without variables in its path; correct it")
             return nil
         }
         var keys = Settings()
-        if let service = surroundings.authService {
+        if let service = context.authService {
             (pools["auth"], ports["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
         } else {
-            keys["pool"] = addPool("auth", at: url, isOperators: isGlobal)
+            keys["pool"] = addPool("auth", at: url, isFromOperator: isGlobal)
             if ports["auth"] == nil { keys["host"] = .text(url.host) }
         }
         guard keys["pool"] != nil else {
             let remedy = "use a Service in this namespace, or ask the operator to add the host to external_hosts"
-            annotations.close(prefix + "auth-url", "points outside this namespace; \(remedy)")
+            annotations.failClosed(prefix + "auth-url", "points outside this namespace; \(remedy)")
             return nil
         }
         keys["path"] = .text(url.target)
         let copied = annotations.list(prefix + "auth-response-headers")
         if !copied.isEmpty { keys["copy_headers"] = .list(copied.map(Setting.text)) }
         keys["login_url"] = annotations.read(prefix + "auth-signin", expecting: "a URL with no variable but $host") {
-            Self.signIn($0).map(Setting.text)
+            Self.loginURL($0).map(Setting.text)
         }
         if keys["login_url"] != nil { (keys["login_for"], keys["return_to"]) = ("all", "url") }
         return .mapping(keys)
     }
 
     /// The login URL without the `rd` parameter, which Apus adds.
-    private static func signIn(_ text: String) -> String? {
+    private static func loginURL(_ text: String) -> String? {
         guard let url = ServiceURL(text) else { return nil }
-        let parts = (url.isOwnHost ? url.target : text).split(separator: "?", maxSplits: 1)
+        let parts = (url.usesRequestHost ? url.target : text).split(separator: "?", maxSplits: 1)
         let query = parts.dropFirst().flatMap { $0.split(separator: "&") }.filter { !$0.hasPrefix("rd=") }
-        let place = parts[0] + (query.isEmpty ? "" : "?" + query.joined(separator: "&"))
-        return place.contains("$") ? nil : String(place)
+        let location = parts[0] + (query.isEmpty ? "" : "?" + query.joined(separator: "&"))
+        return location.contains("$") ? nil : String(location)
     }
 
     private var limits: Settings {

@@ -4,26 +4,26 @@ import Import
 /// Translates the annotations that modify requests and responses.
 extension IngressRouteBuilder {
     /// The headers that ingress-nginx sends in addition to those that Apus sets automatically.
-    private static let requestFields: Setting = [
+    private static let requestHeaders: Setting = [
         "set": ["x-real-ip": "${client_ip}", "x-request-id": "${request_id}", "x-forwarded-scheme": "${scheme}"]
     ]
-    private static let usualLimits: Setting = ["body_size": "1MiB"]
+    private static let defaultLimits: Setting = ["body_size": "1MiB"]
 
     /// The settings shared by all proxy routes.
-    func forwarding() -> Settings {
+    func proxySettings() -> Settings {
         checkProtocol()
         var route = Settings()
         let size = annotations.read("proxy-body-size", expecting: "a size such as 8m, or 0", NginxFragment.size)
-        route["limits"] = size.map { ["body_size": $0 == 0 ? "unlimited" : "\($0)B"] } ?? Self.usualLimits
-        route["request_headers"] = Self.requestFields
+        route["limits"] = size.map { ["body_size": $0 == 0 ? "unlimited" : "\($0)B"] } ?? Self.defaultLimits
+        route["request_headers"] = Self.requestHeaders
         if let prefix = template("x-forwarded-prefix", hasGroups: true) {
             route["request_headers.set.x-forwarded-prefix"] = prefix
         }
         route["rewrite.host"] = template("upstream-vhost")
-        route["cors"] = crossOrigin
-        if annotations.truth("enable-opentelemetry") == false { route["traces"] = "false" }
+        route["cors"] = corsSetting
+        if annotations.bool("enable-opentelemetry") == false { route["traces"] = "false" }
         route["intercept_errors"] = interceptedStatuses
-        if annotations.truth("use-gzip") == true { route["compression"] = "true" }
+        if annotations.bool("use-gzip") == true { route["compression"] = "true" }
         if let from = annotations["proxy-redirect-from"], let to = annotations["proxy-redirect-to"], to != "off" {
             addReplacement([from, to], for: "locations", of: "proxy-redirect-from", to: &route)
         }
@@ -45,7 +45,7 @@ extension IngressRouteBuilder {
     }
 
     private var interceptedStatuses: Setting? {
-        guard annotations.truth("disable-proxy-intercept-errors") != true else { return nil }
+        guard annotations.bool("disable-proxy-intercept-errors") != true else { return nil }
         return annotations.read("custom-http-errors", expecting: "statuses from 400 to 599, with commas") { _ in
             let statuses = annotations.list("custom-http-errors")
             guard statuses.allSatisfy({ (400...599).contains(Int($0) ?? 0) }) else { return nil }
@@ -58,7 +58,7 @@ extension IngressRouteBuilder {
 
     private func template(_ name: String, hasGroups: Bool = false) -> Setting? {
         annotations.read(name, expecting: "text with only supported variables") {
-            NginxFragment.template($0, hasGroups: hasGroups && served.usesExpressions).map(Setting.text)
+            NginxFragment.template($0, hasGroups: hasGroups && served.usesRegex).map(Setting.text)
         }
     }
 
@@ -89,7 +89,7 @@ extension IngressRouteBuilder {
         guard let target = annotations["rewrite-target"], NginxFragment.template(target, hasGroups: true) == nil else {
             return
         }
-        annotations.close("rewrite-target", "has an unsupported variable; use $1 to $9")
+        annotations.failClosed("rewrite-target", "has an unsupported variable; use $1 to $9")
     }
 
     /// The redirect for all requests, or nil if the Ingress has none.
@@ -97,11 +97,11 @@ extension IngressRouteBuilder {
         for (name, usual) in [("temporal-redirect", 302), ("permanent-redirect", 301), ("rewrite-target", 302)] {
             guard let target = annotations[name], name != "rewrite-target" || target.contains("://") else { continue }
             let status = annotations.integer("\(name)-code", in: 300...308) ?? usual
-            if let keys = NginxFragment.redirect(to: target, status: status, hasGroups: served.usesExpressions) {
+            if let keys = NginxFragment.redirect(to: target, status: status, hasGroups: served.usesRegex) {
                 return keys
             }
-            annotations.refuse(name, "has an unsupported variable, so the routes return 503")
-            return Self.closed.settings
+            annotations.reportError(name, "has an unsupported variable, so the routes return 503")
+            return Self.unavailable.settings
         }
         return nil
     }
@@ -109,40 +109,40 @@ extension IngressRouteBuilder {
     // MARK: Responses
 
     /// The `response_headers` for plaintext and TLS listeners.
-    func answerFields() -> (plain: Setting?, secure: Setting?) {
-        var fields = Settings()
+    func responseHeaders() -> (plain: Setting?, secure: Setting?) {
+        var headers = Settings()
         for name in ["configuration-snippet", "server-snippet"] {
             guard let snippet = annotations[name].flatMap(NginxFragment.snippet) else { continue }
-            fields.fill(from: snippet.responseHeaders)
-            if !snippet.lost.isEmpty, !snippet.restrictsAccess {
-                annotations.warn(name, "has no effect with \(snippet.lost.joined(separator: ", "))")
+            headers.fill(from: snippet.responseHeaders)
+            if !snippet.unsupportedDirectives.isEmpty, !snippet.restrictsAccess {
+                annotations.warn(name, "has no effect with \(snippet.unsupportedDirectives.joined(separator: ", "))")
             }
         }
-        let removed = (fields["remove"]?.elements.compactMap(\.text) ?? []) + annotations.list("hide-headers")
-        fields["remove"] = nil
+        let removed = (headers["remove"]?.elements.compactMap(\.text) ?? []) + annotations.list("hide-headers")
+        headers["remove"] = nil
         // A header that is removed and then added replaces the backend's.
-        for name in Set(removed.map { $0.lowercased() }).sorted() where fields[["set", name]] == nil {
-            if let value = fields[["add", name]] {
-                (fields[["set", name]], fields[["add", name]]) = (value, nil)
+        for name in Set(removed.map { $0.lowercased() }).sorted() where headers[["set", name]] == nil {
+            if let value = headers[["add", name]] {
+                (headers[["set", name]], headers[["add", name]]) = (value, nil)
             } else {
-                fields.append([.text(name)], to: ["remove"])
+                headers.append([.text(name)], to: ["remove"])
             }
         }
-        var secure = fields
+        var secure = headers
         let name = "strict-transport-security"
-        if annotations.truth("hsts") != false, fields[["set", name]] == nil, fields[["add", name]] == nil,
-            fields["remove"]?.elements.contains(.text(name)) != true
+        if annotations.bool("hsts") != false, headers[["set", name]] == nil, headers[["add", name]] == nil,
+            headers["remove"]?.elements.contains(.text(name)) != true
         {
             let age = annotations.integer("hsts-max-age", in: 0...1 << 40) ?? 31_536_000
-            let below = annotations.truth("hsts-include-subdomains") == false ? "" : "; includeSubDomains"
+            let below = annotations.bool("hsts-include-subdomains") == false ? "" : "; includeSubDomains"
             secure[["set", name]] =
-                "max-age=\(age)\(below)\(annotations.truth("hsts-preload") == true ? "; preload" : "")"
+                "max-age=\(age)\(below)\(annotations.bool("hsts-preload") == true ? "; preload" : "")"
         }
-        return (fields.isEmpty ? nil : .mapping(fields), secure.isEmpty ? nil : .mapping(secure))
+        return (headers.isEmpty ? nil : .mapping(headers), secure.isEmpty ? nil : .mapping(secure))
     }
 
-    private var crossOrigin: Setting? {
-        guard annotations.truth("enable-cors") == true else { return nil }
+    private var corsSetting: Setting? {
+        guard annotations.bool("enable-cors") == true else { return nil }
         var cors = Settings()
         func add(_ key: String, _ name: String, otherwise usual: [String] = []) {
             let named = annotations.list(name)
@@ -153,7 +153,7 @@ extension IngressRouteBuilder {
         // Browsers refuse credentials where every origin is allowed.
         if cors["origins"] == nil {
             cors["origins"] = "*"
-        } else if annotations.truth("cors-allow-credentials") != false {
+        } else if annotations.bool("cors-allow-credentials") != false {
             cors["credentials"] = "true"
         }
         add("methods", "cors-allow-methods", otherwise: ["GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"])

@@ -15,33 +15,33 @@ final class IngressRouteBuilder {
     /// The ACME HTTP-01 challenge path, which ingress-nginx does not redirect to HTTPS.
     static let challengePath = "/.well-known/acme-challenge"
 
-    let surroundings: IngressContext
+    let context: IngressContext
     let source: KubernetesSource
     let annotations: IngressAnnotations
     var pools = Settings()
     /// The Service port of each pool.
     var ports: [String: ServicePort] = [:]
     /// The pools for the Ingress's paths that use TLS.
-    var securedPools: [String] = []
+    var tlsPools: [String] = []
     private var writtenPaths: [String: String] = [:]
 
-    var served: ServedIngress { surroundings.served }
+    var served: ServedIngress { context.served }
 
-    init(_ surroundings: IngressContext, source: KubernetesSource) {
-        (self.surroundings, self.source) = (surroundings, source)
+    init(_ context: IngressContext, source: KubernetesSource) {
+        (self.context, self.source) = (context, source)
         annotations = IngressAnnotations(
-            surroundings.served.ingress.metadata.annotations ?? [:],
-            of: surroundings.served.origin,
-            defaults: surroundings.defaults.values
+            context.served.ingress.metadata.annotations ?? [:],
+            of: context.served.origin,
+            defaults: context.defaults.values
         )
     }
 
     func translate(for listeners: [Listener]) -> TranslatedConfig {
-        annotations.review()
+        annotations.reportUnsupported()
         var settings = Settings()
         if served.isCanary {
-            if !surroundings.hasMain {
-                annotations.refuse("canary", "no other Ingress of this namespace has one of its hosts and paths")
+            if !context.hasPrimary {
+                annotations.reportError("canary", "no other Ingress of this namespace has one of its hosts and paths")
             }
         } else {
             let routes = self.routes()
@@ -50,18 +50,18 @@ final class IngressRouteBuilder {
                 settings[["listeners", listener.name, "routes"]] = .list(own.map(Setting.mapping))
             }
         }
-        if annotations.isClosed { (pools, ports) = (Settings(), [:]) }
+        if annotations.isDisabled { (pools, ports) = (Settings(), [:]) }
         if !pools.isEmpty { settings["pools"] = .mapping(pools) }
-        var part = ConfigurationFragment(origin: served.origin, created: served.created, settings: settings)
+        var fragment = ConfigurationFragment(origin: served.origin, created: served.created, settings: settings)
         // Namespaces contain no dots, so the scope is unique.
-        part.ownScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
-        (part.source, part.sharesLimits) = (.kubernetes, true)
-        (part.lists, part.writtenPaths) = (ports.mapValues(\.name), writtenPaths)
+        fragment.explicitScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
+        (fragment.source, fragment.sharesLimits) = (.kubernetes, true)
+        (fragment.backendLists, fragment.originalPaths) = (ports.mapValues(\.name), writtenPaths)
         if let trust = backendTrust {
-            for pool in securedPools { part.backendTrust[pool] = trust }
+            for pool in tlsPools { fragment.backendTrust[pool] = trust }
         }
-        addCertificates(to: &part, canOrder: listeners.contains(where: \.ordersCertificates))
-        return TranslatedConfig(parts: [part], faults: annotations.faults, ports: Array(ports.values))
+        addCertificates(to: &fragment, canOrder: listeners.contains(where: \.ordersCertificates))
+        return TranslatedConfig(fragments: [fragment], diagnostics: annotations.diagnostics, ports: Array(ports.values))
     }
 
     /// Truncates a name to `length` bytes, appending a hash to keep it unique.
@@ -79,21 +79,21 @@ final class IngressRouteBuilder {
     private typealias Variants = (plain: Settings?, secure: Settings?)
 
     private func routes() -> [Variants] {
-        for (host, owner) in surroundings.refusedHosts.sorted(by: { $0.key < $1.key }) {
+        for (host, owner) in context.deniedHosts.sorted(by: { $0.key < $1.key }) {
             let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
-            annotations.refuse("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
+            annotations.reportError("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
         }
-        let rules = RouteRules(access: access(), forwarding: forwarding(), answers: answerFields())
+        let rules = RouteRules(access: access(), forwarding: proxySettings(), responseHeaders: responseHeaders())
         var routes: [Variants] = []
-        for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
+        for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
             guard host.isEmpty || NameSyntax.isDomain(String(host.trimmingPrefix("*."))) else {
                 annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
                 continue
             }
-            if let closer = facts.closer, closer != served.key {
-                annotations.refuse("spec.rules", "\(host) returns 503 because a rule of \(closer) cannot be applied")
+            if let disabledBy = hostInfo.disabledBy, disabledBy != served.key {
+                annotations.reportError("spec.rules", "\(host) returns 503 because a rule of \(disabledBy) cannot be applied")
             }
-            routes += self.routes(of: host, facts, by: rules)
+            routes += self.routes(of: host, hostInfo, by: rules)
         }
         return routes
     }
@@ -104,13 +104,13 @@ final class IngressRouteBuilder {
         /// The settings for proxy routes.
         var forwarding: Settings
         /// The `response_headers` for plaintext and TLS listeners.
-        var answers: (plain: Setting?, secure: Setting?)
+        var responseHeaders: (plain: Setting?, secure: Setting?)
     }
 
-    private func routes(of host: String, _ facts: IngressHostInfo, by rules: RouteRules) -> [Variants] {
+    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: RouteRules) -> [Variants] {
         let whole = Self.match(host)
         func both(_ route: Settings) -> Variants { (route, route) }
-        if host == served.twin, !served.hosts.contains(host) {
+        if host == served.wwwRedirectHost, !served.hosts.contains(host) {
             return [both(Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]]))]
         }
         var routes: [Variants] = []
@@ -123,23 +123,23 @@ final class IngressRouteBuilder {
         }
         let named = served.hosts.contains(host) ? host : served.hosts[0]
         var paths = served.paths.filter { $0.host == named }
-        if !facts.hasRoot, facts.isFallback, let backend = served.ingress.spec.defaultBackend {
+        if !hostInfo.hasRoot, hostInfo.isFallback, let backend = served.ingress.spec.defaultBackend {
             paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
-        } else if !facts.hasRoot, !facts.hasFallback, facts.isFirst, !host.isEmpty, surroundings.hasWiderRoutes {
+        } else if !hostInfo.hasRoot, !hostInfo.hasFallback, hostInfo.isFirst, !host.isEmpty, context.hasWildcardRoutes {
             routes.append(both(Self.route(whole, ["respond": ["status": 404]])))
         }
         for path in paths {
-            let match = self.match(path, in: whole, facts)
-            let isForced = annotations.truth("force-ssl-redirect") == true
-            if isForced || facts.isSecured && annotations.truth("ssl-redirect") != false,
+            let match = self.match(path, in: whole, hostInfo)
+            let isForced = annotations.bool("force-ssl-redirect") == true
+            if isForced || hostInfo.isSecured && annotations.bool("ssl-redirect") != false,
                 !path.text.hasPrefix(Self.challengePath)
             {
                 routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
             }
-            let isClosed = annotations.isClosed || facts.closer != nil
-            for route in isClosed ? [Self.route(match, Self.closed)] : self.routes(of: path, match, by: rules) {
+            let isClosed = annotations.isDisabled || hostInfo.disabledBy != nil
+            for route in isClosed ? [Self.route(match, Self.unavailable)] : self.routes(of: path, match, by: rules) {
                 var (plain, secure) = (route, route)
-                (plain["response_headers"], secure["response_headers"]) = rules.answers
+                (plain["response_headers"], secure["response_headers"]) = rules.responseHeaders
                 routes.append((plain, secure))
             }
         }
@@ -155,10 +155,10 @@ final class IngressRouteBuilder {
             if route["respond"] == nil { route.fill(from: forwarding) }
             return route
         }
-        return rules.access.routes(targets, at: match, isChallenge: path.text.hasPrefix(Self.challengePath))
+        return rules.access.routes(targets, at: match, isACMEChallenge: path.text.hasPrefix(Self.challengePath))
     }
 
-    static let closed: Setting = ["respond": ["status": 503, "body": .text(ConfigurationFragment.closedText)]]
+    static let unavailable: Setting = ["respond": ["status": 503, "body": .text(ConfigurationFragment.blockedRouteBody)]]
 
     /// Builds a route from a match and settings, which may add further conditions.
     static func route(_ match: Settings, _ keys: Setting) -> Settings {
@@ -189,16 +189,16 @@ final class IngressRouteBuilder {
     /// The match for a path.
     ///
     /// If any Ingress on the host enables regexes, all paths become case-insensitive regexes.
-    private func match(_ path: ServedIngress.Path, in host: Settings, _ facts: IngressHostInfo) -> Settings {
+    private func match(_ path: ServedIngress.Path, in host: Settings, _ hostInfo: IngressHostInfo) -> Settings {
         var match = host
-        let asExpression = facts.hasExpressions
+        let asRegex = hostInfo.usesRegex
         // Escape paths not written as regexes, so that another namespace cannot make them invalid.
-        let isWritten = served.usesExpressions || path.kind == .beginning && facts.hasOwnExpressions
+        let isWritten = served.usesRegex || path.kind == .stringPrefix && hostInfo.namespaceUsesRegex
         let body = isWritten ? path.text : Pattern.escaped(path.text)
-        if asExpression || path.kind == .beginning && !path.isRoot {
-            let expression = "\(asExpression ? "(?i)" : "")(?:\(body)).*"
-            match["path_regex"] = .text(expression)
-            writtenPaths[expression] = path.text
+        if asRegex || path.kind == .stringPrefix && !path.isRoot {
+            let regex = "\(asRegex ? "(?i)" : "")(?:\(body)).*"
+            match["path_regex"] = .text(regex)
+            writtenPaths[regex] = path.text
         } else {
             match[path.kind == .exact ? "path" : "path_prefix"] = .text(path.text)
         }
@@ -207,27 +207,27 @@ final class IngressRouteBuilder {
 
     // MARK: Certificates
 
-    private func addCertificates(to part: inout ConfigurationFragment, canOrder: Bool) {
-        part.orderedHosts = []
+    private func addCertificates(to fragment: inout ConfigurationFragment, canOrder: Bool) {
+        fragment.acmeHosts = []
         let isManaged = served.ingress.metadata.annotations?.keys.contains {
             $0.hasPrefix("cert-manager.io/") || $0 == "kubernetes.io/tls-acme"
         }
-        for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
+        for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
             guard let tls = served.tls(for: host) else { continue }
-            if let owner = facts.ownerOfTLS {
+            if let owner = hostInfo.tlsOwner {
                 annotations.warn("spec.tls", "is not used for \(host), which the namespace \(owner) had first")
                 continue
             }
-            guard facts.hasCertificate, let secrets = surroundings.secrets else { continue }
+            guard hostInfo.hasCertificate, let secrets = context.secrets else { continue }
             if var certificate = tls.secretName.flatMap({ secrets[$0]?.certificate }) {
-                if let index = part.certificates.firstIndex(where: { $0.name == certificate.name }) {
-                    part.certificates[index].hosts.append(host)
+                if let index = fragment.certificates.firstIndex(where: { $0.name == certificate.name }) {
+                    fragment.certificates[index].hosts.append(host)
                 } else {
                     certificate.hosts = [host]
-                    part.certificates.append(certificate)
+                    fragment.certificates.append(certificate)
                 }
             } else if canOrder, isManaged != true, !host.hasPrefix("*") {
-                part.orderedHosts?.append(host)
+                fragment.acmeHosts?.append(host)
             } else if let name = tls.secretName {
                 let message = "the Secret \(name) is missing or has no tls.crt and tls.key"
                 annotations.warn("spec.tls", "\(message); the default certificate is served instead")

@@ -4,7 +4,7 @@ import ApusConfiguration
 struct ObjectTranslator: Sendable {
     private var ingresses: IngressTranslator
     private var gateways: GatewayTranslator?
-    private var ofGateways = KubernetesTranslation.Receipt()
+    private var gatewayReceipt = KubernetesTranslation.Receipt()
     private var translation = KubernetesTranslation()
     /// Nil before the first translation.
     private var listeners: [IngressRouteBuilder.Listener]?
@@ -25,10 +25,10 @@ struct ObjectTranslator: Sendable {
         -> KubernetesTranslation
     {
         var changes = changes
-        if listeners != self.listeners { (changes.concernAll, self.listeners) = (true, listeners) }
+        if listeners != self.listeners { (changes.affectsAll, self.listeners) = (true, listeners) }
         ingresses.translate(objects, after: changes, for: listeners, into: &translation)
-        if changes.concernAll || changes.concernGateways, let outcome = gateways?.translate(objects, for: listeners) {
-            translation.replace(&ofGateways, by: outcome.added, named: "gateways", rank: .gateways)
+        if changes.affectsAll || changes.affectsGateways, let outcome = gateways?.translate(objects, for: listeners) {
+            translation.replace(&gatewayReceipt, by: outcome.added, named: "gateways", rank: .gateways)
             translation.writes = outcome.writes
         }
         translation.finish()

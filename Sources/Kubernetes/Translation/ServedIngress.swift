@@ -13,7 +13,7 @@ final class ServedIngress: Equatable, Sendable {
             /// A prefix of whole path segments.
             case prefix
             /// `ImplementationSpecific`: a plain string prefix, as in nginx.
-            case beginning
+            case stringPrefix
         }
 
         /// Empty for all hosts.
@@ -40,12 +40,12 @@ final class ServedIngress: Equatable, Sendable {
     /// Aliases of the first host, which apply unless an Ingress has a rule for them.
     let aliases: [String]
     /// The first host with `www.` added or removed, which redirects to the first host.
-    let twin: String?
+    let wwwRedirectHost: String?
     let isCanary: Bool
     /// Whether the Ingress turns all paths on its hosts into regexes, including those of other Ingresses.
-    let usesExpressions: Bool
+    let usesRegex: Bool
     /// Whether the Ingress has a host-wide access restriction that cannot be applied.
-    let closesHosts: Bool
+    let disablesHosts: Bool
     let hasDefaultBackend: Bool
     /// The names of the referenced Secrets.
     let secrets: [String]
@@ -54,8 +54,8 @@ final class ServedIngress: Equatable, Sendable {
 
     var origin: String { "ingress \(key)" }
     /// The aliases and the www redirect host.
-    var furtherHosts: [String] { aliases + [twin].compactMap(\.self) }
-    var allHosts: [String] { hosts + furtherHosts }
+    var extraHosts: [String] { aliases + [wwwRedirectHost].compactMap(\.self) }
+    var allHosts: [String] { hosts + extraHosts }
 
     /// The names of the backend Services.
     var services: [String] {
@@ -66,7 +66,7 @@ final class ServedIngress: Equatable, Sendable {
         var ingress = written
         ingress.status = nil
         self.ingress = ingress
-        namespace = ingress.metadata.home
+        namespace = ingress.metadata.effectiveNamespace
         key = "\(namespace)/\(ingress.metadata.name)"
         hasDefaultBackend = ingress.spec.defaultBackend != nil
         created = ingress.metadata.created
@@ -75,7 +75,7 @@ final class ServedIngress: Equatable, Sendable {
         let paths = rules.flatMap { rule in
             (rule.http?.paths ?? []).map { path in
                 let kind: Path.Kind =
-                    path.pathType == "Exact" ? .exact : path.pathType == "Prefix" ? .prefix : .beginning
+                    path.pathType == "Exact" ? .exact : path.pathType == "Prefix" ? .prefix : .stringPrefix
                 let text = path.path.flatMap { $0.isEmpty ? nil : $0 } ?? "/"
                 return Path(host: rule.host ?? "", text: text, kind: kind, backend: path.backend)
             }
@@ -84,14 +84,14 @@ final class ServedIngress: Equatable, Sendable {
         var seen: Set<String> = []
         hosts = (rules.isEmpty ? [""] : rules.map { $0.host ?? "" }).filter { seen.insert($0).inserted }
         aliases = annotations.list("server-alias").flatMap { $0.split(separator: " ") }.map { $0.lowercased() }
-        let hasTwin = annotations.truth("from-to-www-redirect") == true && NameSyntax.isDomain(hosts[0])
-        twin = !hasTwin ? nil : hosts[0].hasPrefix("www.") ? String(hosts[0].dropFirst(4)) : "www." + hosts[0]
-        isCanary = annotations.truth("canary") == true
+        let hasTwin = annotations.bool("from-to-www-redirect") == true && NameSyntax.isDomain(hosts[0])
+        wwwRedirectHost = !hasTwin ? nil : hosts[0].hasPrefix("www.") ? String(hosts[0].dropFirst(4)) : "www." + hosts[0]
+        isCanary = annotations.bool("canary") == true
         let target = annotations["rewrite-target"]
-        usesExpressions =
-            annotations.truth("use-regex") == true || target != nil && paths.contains { $0.text != target }
+        usesRegex =
+            annotations.bool("use-regex") == true || target != nil && paths.contains { $0.text != target }
         let isGuarded = annotations["server-snippet"].map { NginxFragment.snippet($0)?.restrictsAccess ?? true }
-        closesHosts = isGuarded == true || Self.needsClientCertificates(annotations)
+        disablesHosts = isGuarded == true || Self.needsClientCertificates(annotations)
         let named = ["auth-secret", "proxy-ssl-secret"].compactMap { annotations[$0] }
         secrets = (ingress.spec.tls ?? []).compactMap(\.secretName) + named
         authURL = annotations["auth-url"]
@@ -131,11 +131,11 @@ struct IngressContext {
     /// The state of each host and alias that the Ingress may use.
     var hosts: [String: IngressHostInfo] = [:]
     /// The owning namespace of each host that the Ingress may not use.
-    var refusedHosts: [String: String] = [:]
+    var deniedHosts: [String: String] = [:]
     /// The canaries in the same namespace that share a path, oldest first.
     var canaries: [ServedIngress] = []
     /// For a canary, whether another Ingress in its namespace shares a path.
-    var hasMain = false
+    var hasPrimary = false
     /// The referenced Services and Secrets by name.
     ///
     /// Nil if unknown, as when reviewing a manifest.
@@ -146,6 +146,6 @@ struct IngressContext {
     /// Whether catch-all or wildcard routes exist.
     ///
     /// Unmatched paths of these hosts must not fall through to them.
-    var hasWiderRoutes = false
+    var hasWildcardRoutes = false
     var defaults = IngressDefaults()
 }

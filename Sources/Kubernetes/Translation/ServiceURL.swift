@@ -19,7 +19,7 @@ struct ServiceURL: Equatable {
     }
 
     /// Whether the host is a variable for the request's host.
-    var isOwnHost: Bool { ["$host", "$http_host", "$best_http_host"].contains(host) }
+    var usesRequestHost: Bool { ["$host", "$http_host", "$best_http_host"].contains(host) }
 
     /// Whether the host is in the default cluster domain.
     ///

@@ -2,8 +2,8 @@ import ApusConfiguration
 
 /// The translated output of one Ingress, of all Gateway API objects, or of the operator's objects.
 struct TranslatedConfig: Sendable {
-    var parts: [ConfigurationFragment] = []
-    var faults: [FragmentError] = []
+    var fragments: [ConfigurationFragment] = []
+    var diagnostics: [FragmentError] = []
     /// The Service ports whose endpoints the pools need.
     var ports: [ServicePort] = []
 }
@@ -36,7 +36,7 @@ struct KubernetesTranslation: Sendable {
 
     private struct RankedDiagnostics: Equatable, Sendable {
         let rank: Rank
-        let faults: [FragmentError]
+        let diagnostics: [FragmentError]
     }
 
     /// The ports in use, by backend list name.
@@ -45,13 +45,13 @@ struct KubernetesTranslation: Sendable {
     var served = ShardedTable<String>()
     /// Pending writes of Gateway API statuses and Gateway Services.
     var writes: [any PendingWrite] = []
-    private var parts = FragmentTable()
+    private var fragments = FragmentTable()
     /// The errors by contribution name.
-    private var faults = ShardedTable<RankedDiagnostics>()
+    private var diagnostics = ShardedTable<RankedDiagnostics>()
     /// The cached, sorted errors.
     ///
     /// Nil after a change.
-    private var listedFaults: [FragmentError]?
+    private var listedDiagnostics: [FragmentError]?
 
     /// Replaces the contribution with this name.
     ///
@@ -59,9 +59,9 @@ struct KubernetesTranslation: Sendable {
     ///
     /// `old`: The previous receipt, which is updated in place.
     mutating func replace(_ old: inout Receipt, by new: TranslatedConfig, named name: String, rank: Rank) {
-        let kept = Set(new.parts.map(\.origin))
-        for origin in old.origins where !kept.contains(origin) { parts[origin] = nil }
-        for part in new.parts { parts[part.origin] = part }
+        let kept = Set(new.fragments.map(\.origin))
+        for origin in old.origins where !kept.contains(origin) { fragments[origin] = nil }
+        for fragment in new.fragments { fragments[fragment.origin] = fragment }
         var differences: [ServicePort: Int] = [:]
         for port in old.ports { differences[port, default: 0] -= 1 }
         for port in new.ports { differences[port, default: 0] += 1 }
@@ -70,20 +70,20 @@ struct KubernetesTranslation: Sendable {
             use.count += difference
             ports[port.name] = use.count > 0 ? use : nil
         }
-        let ranked = new.faults.isEmpty ? nil : RankedDiagnostics(rank: rank, faults: new.faults)
-        if ranked != faults[name] { (faults[name], listedFaults) = (ranked, nil) }
-        (old.origins, old.ports) = (new.parts.map(\.origin), new.ports)
+        let ranked = new.diagnostics.isEmpty ? nil : RankedDiagnostics(rank: rank, diagnostics: new.diagnostics)
+        if ranked != diagnostics[name] { (diagnostics[name], listedDiagnostics) = (ranked, nil) }
+        (old.origins, old.ports) = (new.fragments.map(\.origin), new.ports)
     }
 
     /// Sorts the errors.
     ///
     /// Call this after a batch of changes.
-    mutating func finish() { listedFaults = listedFaults ?? faults.sorted { $0.rank < $1.rank }.flatMap(\.faults) }
+    mutating func finish() { listedDiagnostics = listedDiagnostics ?? diagnostics.sorted { $0.rank < $1.rank }.flatMap(\.diagnostics) }
 
     /// As of the last ``finish()``.
     var state: SourceState {
-        var state = SourceState(faults: listedFaults ?? [])
-        state.parts = parts
+        var state = SourceState(diagnostics: listedDiagnostics ?? [])
+        state.fragments = fragments
         return state
     }
 }

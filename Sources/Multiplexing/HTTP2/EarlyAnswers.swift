@@ -13,13 +13,13 @@ struct EarlyResponseResets {
     }
 
     /// Queues a stream until this PING is acknowledged.
-    mutating func add(_ stream: HTTP2Stream, behind ping: Int) { self.waiting.append((stream, ping)) }
+    mutating func add(_ stream: HTTP2Stream, after ping: Int) { self.waiting.append((stream, ping)) }
 
     /// Removes the streams waiting for the first `pings` PINGs and returns those still open.
     mutating func take(acknowledged pings: Int) -> [HTTP2Stream] {
         guard !self.waiting.isEmpty else { return [] }
         let read = self.waiting.prefix { $0.ping <= pings }.map(\.stream)
         self.waiting.removeFirst(read.count)
-        return read.filter { $0.closeCode == nil && !$0.isOver }
+        return read.filter { $0.closeCode == nil && !$0.isFinished }
     }
 }

@@ -8,35 +8,35 @@ struct FrameFloodLimiter {
     /// The overhead frames allowed per second without any requests, far more than any client needs.
     static let perSecond = 1_000
     /// The additional frames allowed per request or body chunk.
-    static let earnedByUse = 3
+    static let creditPerUse = 3
 
-    private var left = perSecond
+    private var remaining = perSecond
     private var second: UInt64 = 0
 
     /// Adds credit for a request or body chunk that was received or sent.
-    mutating func earned() { if self.left < 1 << 20 { self.left += Self.earnedByUse } }
+    mutating func addCredit() { if self.remaining < 1 << 20 { self.remaining += Self.creditPerUse } }
 
     /// Counts a frame whose header has arrived; returns whether it exceeds the limit.
     ///
     /// `now`: Nanoseconds of the monotonic clock.
-    mutating func frameCame(_ frame: nghttp2_frame_hd, now: UInt64) -> Bool {
+    mutating func countFrame(_ frame: nghttp2_frame_hd, now: UInt64) -> Bool {
         switch UInt32(frame.type) {
         case NGHTTP2_DATA.rawValue where frame.length > 0, NGHTTP2_HEADERS.rawValue, NGHTTP2_RST_STREAM.rawValue,
             NGHTTP2_GOAWAY.rawValue:
             return false
         case NGHTTP2_DATA.rawValue where frame.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0: return false
-        default: return self.take(now: now)
+        default: return self.countOverheadFrame(now: now)
         }
     }
 
     /// Counts an overhead frame and returns whether it exceeds the limit.
-    mutating func take(now: UInt64) -> Bool {
+    mutating func countOverheadFrame(now: UInt64) -> Bool {
         let second = now / 1_000_000_000
         if second != self.second {
             self.second = second
-            self.left = max(self.left, Self.perSecond)
+            self.remaining = max(self.remaining, Self.perSecond)
         }
-        self.left -= 1
-        return self.left < 0
+        self.remaining -= 1
+        return self.remaining < 0
     }
 }

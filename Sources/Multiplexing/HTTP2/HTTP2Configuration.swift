@@ -23,11 +23,11 @@ package struct HTTP2Configuration: Sendable {
     /// Creates server settings.
     ///
     /// `supportsExtendedConnect` advertises RFC 8441.
-    package init(serving limits: HeadLimits, streams: Int, takesTunnels: Bool) {
+    package init(requestLimits limits: HeadLimits, streams: Int, supportsExtendedConnect: Bool) {
         self.isServer = true
         self.settings =
             [(.concurrentStreams, streams), (.headerListSize, limits.sectionSize)]
-            + (takesTunnels ? [(.connectProtocol, 1)] : [])
+            + (supportsExtendedConnect ? [(.connectProtocol, 1)] : [])
         self.headLimits = limits
         self.streams = streams
         // The window is replenished as data arrives, so it only has to cover bytes in flight.
@@ -35,10 +35,10 @@ package struct HTTP2Configuration: Sendable {
     }
 
     /// Creates client settings for backend connections, which are more generous than the server's.
-    package init(asking limits: HeadLimits) { self.init(asking: limits, window: StreamReceiveWindow.fullSize) }
+    package init(responseLimits limits: HeadLimits) { self.init(responseLimits: limits, window: StreamReceiveWindow.fullSize) }
 
     /// Creates client settings with a specific initial stream window.
-    init(asking limits: HeadLimits, window: Int) {
+    init(responseLimits limits: HeadLimits, window: Int) {
         self.isServer = false
         // Advertise far more than the real limit, so that oversized headers fail only their stream, not the connection.
         self.settings = [(.enablePush, 0), (.initialWindow, window), (.headerListSize, 1 << 20)]

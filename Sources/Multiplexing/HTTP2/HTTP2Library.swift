@@ -28,13 +28,13 @@ enum NGHTTP2Callbacks {
     nonisolated(unsafe) static let callbacks: OpaquePointer? = {
         var callbacks: OpaquePointer?
         nghttp2_session_callbacks_new(&callbacks)
-        nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks) { _, head, user in
+        nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks) { _, head, userData in
             guard let head else { return 0 }
-            return session(user) { $0.frameBegins(head.pointee) }
+            return session(userData) { $0.frameBegins(head.pointee) }
         }
-        nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, user in
+        nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, userData in
             guard let frame, frame.pointee.hd.type == UInt8(NGHTTP2_HEADERS.rawValue) else { return 0 }
-            return session(user) { $0.sectionBegins(frame.pointee.headers) }
+            return session(userData) { $0.sectionBegins(frame.pointee.headers) }
         }
         nghttp2_session_callbacks_set_on_header_callback(callbacks) {
             _,
@@ -44,28 +44,28 @@ enum NGHTTP2Callbacks {
             value,
             valueCount,
             flags,
-            user in
-            session(user) {
+            userData in
+            session(userData) {
                 let name = UnsafeRawBufferPointer(start: name, count: nameCount)
-                $0.fieldArrived(name, UnsafeRawBufferPointer(start: value, count: valueCount))
-                if flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 { $0.section?.stream.secretArrived(name) }
+                $0.headerArrived(name, UnsafeRawBufferPointer(start: value, count: valueCount))
+                if flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 { $0.section?.stream.recordSensitiveHeader(name) }
             }
             return 0
         }
-        nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks) { _, frame, user in
+        nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks) { _, frame, userData in
             guard let frame else { return 0 }
-            return session(user) { $0.frameArrived(frame) }
+            return session(userData) { $0.frameArrived(frame) }
         }
-        nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks) { _, _, stream, bytes, count, user in
-            session(user) { $0.dataArrived(stream, UnsafeRawBufferPointer(start: bytes, count: count)) }
+        nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks) { _, _, stream, bytes, count, userData in
+            session(userData) { $0.dataArrived(stream, UnsafeRawBufferPointer(start: bytes, count: count)) }
         }
-        nghttp2_session_callbacks_set_on_stream_close_callback(callbacks) { _, stream, code, user in
-            session(user) { $0.streamEnds(stream, code) }
+        nghttp2_session_callbacks_set_on_stream_close_callback(callbacks) { _, stream, code, userData in
+            session(userData) { $0.streamEnds(stream, code) }
             return 0
         }
-        nghttp2_session_callbacks_set_send_data_callback(callbacks) { _, _, frameHead, count, source, user in
+        nghttp2_session_callbacks_set_send_data_callback(callbacks) { _, _, frameHead, count, source, userData in
             guard let frameHead, let owner = source?.pointee.ptr else { return 0 }
-            session(user) { session in
+            session(userData) { session in
                 stream(owner) { session.writeBody(of: $0, frameHead: frameHead, count: count) }
             }
             return 0
@@ -79,7 +79,7 @@ enum NGHTTP2Callbacks {
             source: nghttp2_data_source(ptr: Unmanaged.passUnretained(stream).toOpaque()),
             read_callback: { _, _, _, most, flags, source, _ in
                 guard let flags, let owner = source?.pointee.ptr else { return 0 }
-                return Self.stream(owner) { $0.bodyWanted(most, &flags.pointee) }
+                return Self.stream(owner) { $0.readBody(most, &flags.pointee) }
             }
         )
     }
@@ -89,11 +89,11 @@ enum NGHTTP2Callbacks {
     /// No retain is needed, because the library's caller holds a reference.
     @inline(__always)
     private static func session<Result>(
-        _ user: UnsafeMutableRawPointer?,
+        _ userData: UnsafeMutableRawPointer?,
         _ body: (HTTP2Session) -> Result
     ) -> Result {
         // Each session passes itself as the user data of the library's session.
-        Unmanaged<HTTP2Session>.fromOpaque(user.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+        Unmanaged<HTTP2Session>.fromOpaque(userData.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 
     /// Calls `body` with a callback's stream, which its session retains until the library closes it.

@@ -4,74 +4,74 @@ import HTTPWire
 /// Handles libnghttp2's callbacks for inbound frames.
 extension HTTP2Session {
     /// The callback result that lets the library continue.
-    private static let goOn: Int32 = 0
+    private static let callbackSuccess: Int32 = 0
 
     func frameBegins(_ head: nghttp2_frame_hd) -> Int32 {
-        self.lastType = head.type
+        self.lastFrameType = head.type
         if self.isServer, head.type == UInt8(NGHTTP2_HEADERS.rawValue),
-            let code = self.faultOfSection(on: head.stream_id)
+            let code = self.errorForHeadersFrame(on: head.stream_id)
         {
             self.end(code)
             return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
         }
-        guard self.isServer, self.allowance.frameCame(head, now: self.now) else { return Self.goOn }
-        self.end(after: .frames(head.type))
+        guard self.isServer, self.floodLimiter.countFrame(head, now: self.now) else { return Self.callbackSuccess }
+        self.end(after: .frameFlood(head.type))
         return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
     /// The error for an illegal client HEADERS frame that the library would ignore, if any.
     ///
     /// Frames on streams that closed before the most recent one are ignored, as RFC 9113 section 5.1 allows.
-    private func faultOfSection(on id: Int32) -> HTTP2ErrorCode? {
-        if self.isLeftOut(id) { return .protocolError }
-        return id == self.lastEnded && self.stream(id) == nil ? .streamClosed : nil
+    private func errorForHeadersFrame(on id: Int32) -> HTTP2ErrorCode? {
+        if self.isSkippedStreamID(id) { return .protocolError }
+        return id == self.lastEndedStreamID && self.stream(id) == nil ? .streamClosed : nil
     }
 
     func sectionBegins(_ frame: nghttp2_headers) -> Int32 {
         let id = frame.hd.stream_id
-        self.giveSectionBack()
+        self.releaseSection()
         if frame.cat == NGHTTP2_HCAT_REQUEST {
             self.beginRequest(id)
         } else if let stream = self.stream(id) {
             if self.isServer || !stream.awaitsHead {
-                let section = self.workspace.takeTrailers()
+                let section = self.bufferPool.takeTrailers()
                 section.begin(self.headLimits)
                 self.section = (section, stream)
             } else {
-                let section = self.workspace.takeResponse()
-                section.begin(limit: self.headLimits.headerSize, change: stream.change)
+                let section = self.bufferPool.takeResponse()
+                section.begin(limit: self.headLimits.headerSize, upgradeRequest: stream.upgradeRequest)
                 self.section = (section, stream)
             }
         }
-        return Self.goOn
+        return Self.callbackSuccess
     }
 
     private func beginRequest(_ id: Int32) {
-        guard let user = self.user else { return }
-        self.noteBeginning(id)
+        guard let delegate = self.delegate else { return }
+        self.recordStreamID(id)
         guard self.admitsRequest() else {
             // RFC 9113 section 8.7.
             nghttp2_submit_rst_stream(self.handle, 0, id, HTTP2ErrorCode.refusedStream.rawValue)
             return
         }
         self.lastStream = id
-        self.allowance.earned()
+        self.floodLimiter.addCredit()
         let stream = HTTP2Stream(id, session: self)
-        self.keep(stream)
-        stream.user = user.user(for: stream)
+        self.register(stream)
+        stream.delegate = delegate.makeDelegate(for: stream)
         nghttp2_session_set_stream_user_data(self.handle, id, Unmanaged.passUnretained(stream).toOpaque())
-        let section = self.workspace.takeRequest()
+        let section = self.bufferPool.takeRequest()
         section.begin(limit: self.headLimits.headerSize)
         self.section = (section, stream)
     }
 
     /// Passes a received header to the current section.
-    func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        self.fieldReader?._withUnsafeGuaranteedRef { $0.fieldArrived(name, value) }
+    func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+        self.unretainedSection?._withUnsafeGuaranteedRef { $0.headerArrived(name, value) }
     }
 
-    private func giveSectionBack() {
-        if let (text, _) = self.section.take() { self.workspace.giveBack(text) }
+    private func releaseSection() {
+        if let (text, _) = self.section.take() { self.bufferPool.release(text) }
     }
 
     func stream(_ id: Int32) -> HTTP2Stream? {
@@ -85,24 +85,24 @@ extension HTTP2Session {
         let endsStream = head.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0
         switch UInt32(head.type) {
         case NGHTTP2_HEADERS.rawValue:
-            if endsStream { self.lastEnded = head.stream_id }
+            if endsStream { self.lastEndedStreamID = head.stream_id }
             self.sectionEnded(endsStream: endsStream)
-        case NGHTTP2_RST_STREAM.rawValue: self.lastEnded = head.stream_id
+        case NGHTTP2_RST_STREAM.rawValue: self.lastEndedStreamID = head.stream_id
         case NGHTTP2_DATA.rawValue where endsStream:
-            self.lastEnded = head.stream_id
+            self.lastEndedStreamID = head.stream_id
             self.stream(head.stream_id)?.bodyEnded()
         case NGHTTP2_SETTINGS.rawValue where !endsStream: self.settingsArrived(frame.pointee.settings)
-        case NGHTTP2_PING.rawValue where endsStream: self.pingWasAnswered()
-        case NGHTTP2_GOAWAY.rawValue: self.isLeaving = true
+        case NGHTTP2_PING.rawValue where endsStream: self.pingAcknowledged()
+        case NGHTTP2_GOAWAY.rawValue: self.hasReceivedGoAway = true
         default: break
         }
-        return self.endCode == nil ? Self.goOn : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
+        return self.endCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
     private func sectionEnded(endsStream: Bool) {
         guard let (text, stream) = self.section.take() else { return }
         stream.sectionEnded(text, endsStream: endsStream)
-        self.workspace.giveBack(text)
+        self.bufferPool.release(text)
     }
 
     private func settingsArrived(_ frame: nghttp2_settings) {
@@ -112,20 +112,20 @@ extension HTTP2Session {
             case HTTP2Configuration.SettingIdentifier.concurrentStreams.rawValue:
                 self.streamLimit = Int(entry.value)
             case HTTP2Configuration.SettingIdentifier.connectProtocol.rawValue:
-                self.takesTunnels = entry.value == 1
+                self.supportsExtendedConnect = entry.value == 1
             default: break
             }
         }
-        self.takesTunnels = self.takesTunnels ?? false
-        self.releaseHeld()
+        self.supportsExtendedConnect = self.supportsExtendedConnect ?? false
+        self.submitDeferredRequests()
     }
 
     /// Handles a chunk of body data.
     func dataArrived(_ id: Int32, _ data: UnsafeRawBufferPointer) -> Int32 {
         nghttp2_session_consume_connection(self.handle, data.count)
-        self.allowance.earned()
+        self.floodLimiter.addCredit()
         self.stream(id)?.dataArrived(data)
-        return self.endCode == nil ? Self.goOn : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
+        return self.endCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
     /// Handles the library closing a stream.
@@ -136,19 +136,19 @@ extension HTTP2Session {
     }
 
     func writeBody(of stream: HTTP2Stream, frameHead: UnsafePointer<UInt8>, count: Int) {
-        self.take(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeadSize))
+        self.appendOutput(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeadSize))
         guard count > 0 else { return }
         let target = UnsafeMutableRawBufferPointer(rebasing: self.target[self.written..<(self.written + count)])
-        let user = stream.user
-        user?.takeWaiting(into: target)
+        let delegate = stream.delegate
+        delegate?.drainOutbound(into: target)
         self.written += count
-        self.tell(stream, .room)
+        self.enqueueEvents(stream, .writable)
         // Tiny windows force one frame for every few bytes.
-        let isTiny = count < 256 && user?.waitingBytes ?? 0 > 0
+        let isTiny = count < 256 && delegate?.pendingOutboundBytes ?? 0 > 0
         if !isTiny {
-            self.allowance.earned()
-        } else if self.isServer, self.allowance.take(now: self.now) {
-            self.end(after: .windows)
+            self.floodLimiter.addCredit()
+        } else if self.isServer, self.floodLimiter.countOverheadFrame(now: self.now) {
+            self.end(after: .tinyWindows)
         }
     }
 }

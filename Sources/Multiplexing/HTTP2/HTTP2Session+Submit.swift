@@ -4,50 +4,50 @@ import HTTPWire
 /// Submits stream output to libnghttp2.
 extension HTTP2Session {
     func submit(_ table: OutboundHeaderList, on stream: HTTP2Stream, endsStream: Bool) {
-        table.protect(stream.secretNames)
+        table.markNeverIndexed(stream.sensitiveHeaderNames)
         let flags = endsStream ? NGHTTP2_FLAG_END_STREAM.rawValue : NGHTTP2_FLAG_NONE.rawValue
-        nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, table.fields, table.count, nil)
+        nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, table.headers, table.count, nil)
     }
 
     /// Submits response headers that are followed by a body.
     func submitWithBody(_ table: OutboundHeaderList, on stream: HTTP2Stream) {
-        table.protect(stream.secretNames)
+        table.markNeverIndexed(stream.sensitiveHeaderNames)
         var body = NGHTTP2Callbacks.body(of: stream)
-        nghttp2_submit_response(self.handle, stream.id, table.fields, table.count, &body)
+        nghttp2_submit_response(self.handle, stream.id, table.headers, table.count, &body)
     }
 
     /// Submits request headers, starting at index `first` of the table.
     func submitRequest(_ table: OutboundHeaderList, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
-        table.protect(stream.secretNames)
+        table.markNeverIndexed(stream.sensitiveHeaderNames)
         let owner = Unmanaged.passUnretained(stream).toOpaque()
-        let (fields, count) = (table.fields + first, table.count - first)
+        let (headers, count) = (table.headers + first, table.count - first)
         var body = NGHTTP2Callbacks.body(of: stream)
         let id =
             hasBody
-            ? nghttp2_submit_request(self.handle, nil, fields, count, &body, owner)
-            : nghttp2_submit_request(self.handle, nil, fields, count, nil, owner)
+            ? nghttp2_submit_request(self.handle, nil, headers, count, &body, owner)
+            : nghttp2_submit_request(self.handle, nil, headers, count, nil, owner)
         if id > 0 { stream.id = id } else { self.streamClosed(stream, .refusedStream) }
     }
 
     /// Buffers a request head until the peer's SETTINGS show whether it supports extended CONNECT.
-    func hold(_ stream: HTTP2Stream, head: UnsafeRawBufferPointer) {
-        self.held.append((stream, Array(head)))
-        if self.takesTunnels != nil { self.releaseHeld() }
+    func deferExtendedConnect(_ stream: HTTP2Stream, head: UnsafeRawBufferPointer) {
+        self.deferredRequests.append((stream, Array(head)))
+        if self.supportsExtendedConnect != nil { self.submitDeferredRequests() }
     }
 
     /// Sends or fails the buffered extended CONNECT requests once the peer's SETTINGS have arrived.
-    func releaseHeld() {
-        let held = self.held
-        self.held = []
-        for (stream, head) in held where !stream.isOver {
-            guard self.takesTunnels == true else {
-                self.tell(stream, .noTunnels)
+    func submitDeferredRequests() {
+        let held = self.deferredRequests
+        self.deferredRequests = []
+        for (stream, head) in held where !stream.isFinished {
+            guard self.supportsExtendedConnect == true else {
+                self.enqueueEvents(stream, .extendedConnectUnsupported)
                 continue
             }
             head.withUnsafeBytes { text in
-                let table = self.workspace.table
+                let table = self.bufferPool.table
                 guard let head = OutboundHead(request: text, to: table, scheme: self.scheme) else { return }
-                self.submitRequest(table, from: head.firstField, on: stream, hasBody: true)
+                self.submitRequest(table, from: head.firstHeader, on: stream, hasBody: true)
             }
         }
     }
@@ -61,10 +61,10 @@ extension HTTP2Session {
     }
 
     /// How many of `count` body bytes fit in the remaining output buffer; nil if too few to justify a frame.
-    func roomForBody(_ count: Int) -> Int? {
+    func dataFrameSize(_ count: Int) -> Int? {
         let room = self.target.count - self.written - Self.frameHeadSize
         if room >= min(count, Self.frameMin) { return min(count, room) }
-        self.hasMore = true
+        self.hasMoreOutput = true
         return nil
     }
 

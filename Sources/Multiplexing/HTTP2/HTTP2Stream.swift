@@ -14,22 +14,22 @@ package final class HTTP2Stream: MessageStream {
     }
 
     override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
-        let table = self.session.workspace.table
-        guard let head = OutboundHead(request: bytes, to: table, scheme: self.session.scheme) else { return .broken }
-        let isTunnel = head.change != nil
-        self.isToHead = head.isHead
-        self.change = head.change
-        self.message.headWasUsed(head.framing, isTunnel: isTunnel)
+        let table = self.session.bufferPool.table
+        guard let head = OutboundHead(request: bytes, to: table, scheme: self.session.scheme) else { return .malformed }
+        let isTunnel = head.upgradeRequest != nil
+        self.isHeadRequest = head.isHead
+        self.upgradeRequest = head.upgradeRequest
+        self.message.beginBody(head.framing, isTunnel: isTunnel)
         let hasBody = isTunnel || (head.framing != .none && head.framing != .length(0))
-        self.output = hasBody ? .begun : .complete
+        self.output = hasBody ? .started : .complete
         self.isSent = !hasBody
-        if isTunnel, self.session.takesTunnels != true {
+        if isTunnel, self.session.supportsExtendedConnect != true {
             // Defer the request until the backend is known to support extended CONNECT (RFC 8441 section 3).
-            self.session.hold(self, head: UnsafeRawBufferPointer(rebasing: bytes[..<head.length]))
+            self.session.deferExtendedConnect(self, head: UnsafeRawBufferPointer(rebasing: bytes[..<head.length]))
         } else {
-            self.session.submitRequest(table, from: head.firstField, on: self, hasBody: hasBody)
+            self.session.submitRequest(table, from: head.firstHeader, on: self, hasBody: hasBody)
         }
-        return .used(head.length)
+        return .consumed(head.length)
     }
 
     override func submitInterim(_ table: OutboundHeaderList) { self.session.submit(table, on: self, endsStream: false) }
@@ -37,12 +37,12 @@ package final class HTTP2Stream: MessageStream {
     override func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) {
         if hasBody { return self.session.submitWithBody(table, on: self) }
         // The stream of a malformed request ends with a reset (RFC 9113 section 8.1.1).
-        self.session.submit(table, on: self, endsStream: self.input != .refused)
+        self.session.submit(table, on: self, endsStream: self.input != .malformed)
     }
 
     override func messageWasWritten() {
         // Request HEADERS are queued after other frames, so wait until the library asks for the body before ending.
-        guard self.user?.waitingBytes == 0, self.session.isServer || self.isBodyAwaited else { return }
+        guard self.delegate?.pendingOutboundBytes == 0, self.session.isServer || self.isBodyDeferred else { return }
         // HEADERS are not flow-controlled, so they can end the stream when the window is closed.
         if self.trailers != nil || !self.hasWindow { self.submitEnd() }
     }
@@ -51,11 +51,11 @@ package final class HTTP2Stream: MessageStream {
     private func submitEnd() {
         let trailers = self.trailers.take()
         // The stream of a malformed request ends with a reset instead.
-        if trailers != nil || self.input != .refused {
+        if trailers != nil || self.input != .malformed {
             (trailers ?? []).withUnsafeBytes { text in
                 let table = self.table(of: text)
-                self.noteCallStatus(table)
-                self.session.submit(table, on: self, endsStream: self.input != .refused)
+                self.recordGRPCStatus(table)
+                self.session.submit(table, on: self, endsStream: self.input != .malformed)
             }
         }
         self.session.wasSent(self)
@@ -64,17 +64,17 @@ package final class HTTP2Stream: MessageStream {
     /// The library's body read callback.
     ///
     /// Returns a byte count up to `most`, or a deferred or pause code.
-    func bodyWanted(_ most: Int, _ flags: inout UInt32) -> Int {
-        let waiting = self.user?.waitingBytes ?? 0
+    func readBody(_ most: Int, _ flags: inout UInt32) -> Int {
+        let waiting = self.delegate?.pendingOutboundBytes ?? 0
         guard waiting > 0 || self.output == .complete else {
-            self.isBodyAwaited = true
+            self.isBodyDeferred = true
             return Int(NGHTTP2_ERR_DEFERRED.rawValue)
         }
-        guard let count = self.session.roomForBody(min(most, waiting)) else { return Int(NGHTTP2_ERR_PAUSE.rawValue) }
+        guard let count = self.session.dataFrameSize(min(most, waiting)) else { return Int(NGHTTP2_ERR_PAUSE.rawValue) }
         flags |= NGHTTP2_DATA_FLAG_NO_COPY.rawValue
         guard count == waiting, self.output == .complete else { return count }
         flags |= NGHTTP2_DATA_FLAG_EOF.rawValue
-        if self.trailers != nil || self.input == .refused || self.isBroken {
+        if self.trailers != nil || self.input == .malformed || self.isBroken {
             flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
         }
         if self.trailers != nil { self.submitEnd() } else { self.session.wasSent(self) }

@@ -8,7 +8,7 @@ package struct HTTP3Configuration: Sendable {
     let streams: Int
     /// The timeouts in nanoseconds.
     let timeouts: (handshake: UInt64, idle: UInt64)
-    let asksForCertificate: Bool
+    let requestsClientCertificate: Bool
 
     /// The connection-level flow control window, replenished as data arrives.
     static let connectionWindow = 1 << 20
@@ -19,22 +19,22 @@ package struct HTTP3Configuration: Sendable {
     /// The limit on live connection IDs.
     ///
     /// A client gets eight plus replacements, and retired IDs linger for a while.
-    static let idsMax = 64
+    static let connectionIDsMax = 64
     /// The total number of streams a client may reset before sending a request on them.
     ///
     /// The library may retain memory for each.
     static let unusedStreamsMax = 1_000
 
     package init(
-        serving limits: HeadLimits,
+        requestLimits limits: HeadLimits,
         streams: Int,
         timeouts: (handshake: UInt64, idle: UInt64),
-        asksForCertificate: Bool
+        requestsClientCertificate: Bool
     ) {
         self.headLimits = limits
         self.streams = streams
         self.timeouts = timeouts
-        self.asksForCertificate = asksForCertificate
+        self.requestsClientCertificate = requestsClientCertificate
     }
 
     /// The header section size that closes the connection.

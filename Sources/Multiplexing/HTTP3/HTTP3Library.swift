@@ -7,9 +7,9 @@ enum HTTP3Callbacks {
         var events = quic_events()
         addConnectionEvents(to: &events)
         addStreamEvents(to: &events)
-        let place = UnsafeMutablePointer<quic_events>.allocate(capacity: 1)
-        place.initialize(to: events)
-        return UnsafePointer(place)
+        let pointer = UnsafeMutablePointer<quic_events>.allocate(capacity: 1)
+        pointer.initialize(to: events)
+        return UnsafePointer(pointer)
     }()
 
     private static func addConnectionEvents(to events: inout quic_events) {
@@ -19,7 +19,7 @@ enum HTTP3Callbacks {
         }
         events.id_retired = { owner, id in HTTP3Callbacks.session(owner) { $0.retire(id.buffer) } }
         events.identity_wanted = { owner in HTTP3Callbacks.session(owner) { $0.chooseIdentity() } }
-        events.handshake_ended = { owner in HTTP3Callbacks.session(owner) { $0.handshakeEnded() } }
+        events.handshake_ended = { owner in HTTP3Callbacks.session(owner) { $0.handshakeCompleted() } }
         events.request_began = { owner, number in
             HTTP3Callbacks.session(owner) { $0.beginRequest(number) }.map { Unmanaged.passUnretained($0).toOpaque() }
         }
@@ -28,20 +28,20 @@ enum HTTP3Callbacks {
 
     private static func addStreamEvents(to events: inout quic_events) {
         events.trailers_began = { owner in HTTP3Callbacks.stream(owner) { $0.beginTrailers() } }
-        events.field_came = { owner, name, value, isSecret in
-            HTTP3Callbacks.stream(owner) { $0.fieldArrived(name.buffer, value.buffer, isSecret: isSecret) }
+        events.field_came = { owner, name, value, isSensitive in
+            HTTP3Callbacks.stream(owner) { $0.headerArrived(name.buffer, value.buffer, isSensitive: isSensitive) }
         }
         events.section_ended = { owner, endsStream in
-            HTTP3Callbacks.stream(owner) { $0.fieldsEnded(endsStream: endsStream) }
+            HTTP3Callbacks.stream(owner) { $0.headersEnded(endsStream: endsStream) }
         }
         events.data_came = { owner, data in HTTP3Callbacks.stream(owner) { $0.bodyArrived(data.buffer) } }
         events.request_ended = { owner in HTTP3Callbacks.stream(owner) { $0.requestEnded() } }
         events.request_broke = { owner, isMalformed in
-            HTTP3Callbacks.stream(owner) { $0.requestBroke(isMalformed: isMalformed) }
+            HTTP3Callbacks.stream(owner) { $0.requestAborted(isMalformed: isMalformed) }
         }
         events.body_wanted = { owner, piece in
             guard let piece else { return .goes_on }
-            return HTTP3Callbacks.stream(owner) { $0.bodyWanted(&piece.pointee) }
+            return HTTP3Callbacks.stream(owner) { $0.readBody(&piece.pointee) }
         }
         events.body_acknowledged = { owner, count in HTTP3Callbacks.stream(owner) { $0.acknowledge(Int(count)) } }
         events.stream_closed = { owner in

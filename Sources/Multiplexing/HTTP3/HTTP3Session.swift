@@ -14,7 +14,7 @@ package final class HTTP3Session: MultiplexedSession {
         /// Closed locally.
         case closed
         /// Closed by the client, or its first packet was unreadable.
-        case left
+        case closedByPeer
         case timedOut
         /// The client's Initial packet requires a Retry.
         ///
@@ -35,24 +35,24 @@ package final class HTTP3Session: MultiplexedSession {
     /// Kept for the TLS library during the handshake.
     private var identity: QUICIdentity?
     /// The streams still referenced by the libraries, which may outlive their delegates.
-    private var known: [Int64: HTTP3Stream] = [:]
+    private var libraryStreams: [Int64: HTTP3Stream] = [:]
     /// Streams whose head is buffered until it is clear whether a body follows.
-    var unsettled: [HTTP3Stream] = []
+    var streamsWithPendingHead: [HTTP3Stream] = []
     /// The response bytes retained until the client acknowledges them.
-    var unacknowledged = 0
+    var unacknowledgedBytes = 0
     private var unusedStreams = 0
 
     /// Creates a session to be started with ``open(_:from:keys:now:)``.
     ///
     /// `host` must outlive it.
-    package init(_ configuration: HTTP3Configuration, host: any QUICSessionDelegate, workspace: HeaderBufferPool) {
+    package init(_ configuration: HTTP3Configuration, host: any QUICSessionDelegate, bufferPool: HeaderBufferPool) {
         self.configuration = configuration
         self.host = host
         super.init(
             isServer: true,
             headLimits: configuration.headLimits,
             streams: configuration.streams,
-            workspace: workspace
+            bufferPool: bufferPool
         )
     }
 
@@ -64,12 +64,12 @@ package final class HTTP3Session: MultiplexedSession {
     package func open(_ opening: QUICInitialPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, now: UInt64) -> Bool
     {
         self.now = now
-        var opening = opening.library
-        self.handle = keys.current.tickets.withUnsafeBytes { ticketKey in
+        var opening = opening.raw
+        self.handle = keys.current.ticketKey.withUnsafeBytes { ticketKey in
             var settings = quic_settings(
                 events: HTTP3Callbacks.events,
                 ticket_key: quic_bytes(ticketKey),
-                asks_for_certificate: self.configuration.asksForCertificate,
+                asks_for_certificate: self.configuration.requestsClientCertificate,
                 handshake_timeout: self.configuration.timeouts.handshake,
                 idle_timeout: self.configuration.timeouts.idle,
                 streams: UInt64(self.configuration.streams),
@@ -84,7 +84,7 @@ package final class HTTP3Session: MultiplexedSession {
     }
 
     /// Runs a library call that generates output.
-    func use(_ call: (OpaquePointer?) -> Void) {
+    func withHandle(_ call: (OpaquePointer?) -> Void) {
         self.hasOutput = true
         call(self.handle)
     }
@@ -103,38 +103,38 @@ package final class HTTP3Session: MultiplexedSession {
     package func receive(
         _ datagram: UnsafeRawBufferPointer,
         from client: UnsafeRawBufferPointer,
-        congestion: UInt8,
+        ecn: UInt8,
         now: UInt64
     ) {
         guard self.state == .open else { return }
-        self.note(quic_read(self.handle, quic_bytes(datagram), quic_bytes(client), congestion, self.advance(to: now)))
+        self.updateState(quic_read(self.handle, quic_bytes(datagram), quic_bytes(client), ecn, self.advance(to: now)))
     }
 
     /// The time at which to call ``handleTimeout(now:)``.
-    package var nextTime: UInt64 { self.state == .open ? quic_next_time(self.handle) : .max }
+    package var nextDeadline: UInt64 { self.state == .open ? quic_next_time(self.handle) : .max }
 
-    package func wake(now: UInt64) {
-        if self.state == .open { self.note(quic_wake(self.handle, self.advance(to: now))) }
+    package func handleTimeout(now: UInt64) {
+        if self.state == .open { self.updateState(quic_wake(self.handle, self.advance(to: now))) }
     }
 
-    private func note(_ state: quic_state) {
+    private func updateState(_ state: quic_state) {
         switch state {
         case .open: return
         case .failed: self.state = .closing
-        case .closed: self.state = .left
+        case .closed: self.state = .closedByPeer
         case .timed_out: self.state = .timedOut
         case .needs_retry: self.state = .needsRetry
         }
-        self.isBroken = true
+        self.ignoresInput = true
     }
 
     /// Dispatches pending stream events.
     ///
     /// Call after receiving a batch of datagrams.
-    package func settle() {
-        for stream in self.unsettled { stream.settleHead(endsStream: false) }
-        self.unsettled.removeAll(keepingCapacity: true)
-        self.tellUsers()
+    package func readComplete() {
+        for stream in self.streamsWithPendingHead { stream.deliverPendingHead(endsStream: false) }
+        self.streamsWithPendingHead.removeAll(keepingCapacity: true)
+        self.dispatchEvents()
     }
 
     /// The client's current address; valid until the next call on the session.
@@ -142,16 +142,16 @@ package final class HTTP3Session: MultiplexedSession {
 
     // MARK: Handshake callbacks
 
-    func issueID(to place: UnsafeMutablePointer<UInt8>, token: UnsafeMutablePointer<UInt8>) -> Bool {
-        guard self.ids.count < HTTP3Configuration.idsMax else {
-            self.end(after: .identifiers)
+    func issueID(to buffer: UnsafeMutablePointer<UInt8>, token: UnsafeMutablePointer<UInt8>) -> Bool {
+        guard self.ids.count < HTTP3Configuration.connectionIDsMax else {
+            self.end(after: .connectionIDFlood)
             return false
         }
         guard let (id, key) = self.host.issueID() else { return false }
         self.ids.append(id)
         return id.withBytes { bytes in
-            UnsafeMutableRawBufferPointer(start: place, count: ConnectionID.size).copyMemory(from: bytes)
-            return key.resets.withUnsafeBytes { quic_make_reset_token(token, quic_bytes(bytes), quic_bytes($0)) }
+            UnsafeMutableRawBufferPointer(start: buffer, count: ConnectionID.size).copyMemory(from: bytes)
+            return key.statelessResetSecret.withUnsafeBytes { quic_make_reset_token(token, quic_bytes(bytes), quic_bytes($0)) }
         }
     }
 
@@ -174,7 +174,7 @@ package final class HTTP3Session: MultiplexedSession {
         return self.identity?.handle
     }
 
-    func handshakeEnded() -> Bool {
+    func handshakeCompleted() -> Bool {
         let chain = (0...).lazy.map { quic_client_certificate(self.handle, $0).buffer }.prefix { !$0.isEmpty }
         self.isEstablished = self.host.accepts(name: self.serverName, certificates: chain.map { Array($0) })
         return self.isEstablished
@@ -185,36 +185,36 @@ package final class HTTP3Session: MultiplexedSession {
     /// `date` is in Unix nanoseconds.
     package func sendToken(keys: QUICKeys, date: UInt64) {
         self.identity = nil
-        keys.current.tokens.withUnsafeBytes { secret in self.use { quic_send_token($0, quic_bytes(secret), date) } }
+        keys.current.addressTokenSecret.withUnsafeBytes { secret in self.withHandle { quic_send_token($0, quic_bytes(secret), date) } }
     }
 
     // MARK: Streams
 
     /// Creates the stream for a new request; nil if it is rejected.
     func beginRequest(_ id: Int64) -> HTTP3Stream? {
-        guard !self.isBroken, let user = self.user, self.admitsRequest() else { return nil }
+        guard !self.ignoresInput, let delegate = self.delegate, self.admitsRequest() else { return nil }
         let stream = HTTP3Stream(id, session: self)
-        self.known[id] = stream
-        self.keep(stream)
-        stream.user = user.user(for: stream)
+        self.libraryStreams[id] = stream
+        self.register(stream)
+        stream.delegate = delegate.makeDelegate(for: stream)
         return stream
     }
 
-    func forget(_ stream: HTTP3Stream) { self.known[stream.id] = nil }
+    func forget(_ stream: HTTP3Stream) { self.libraryStreams[stream.id] = nil }
 
     /// Counts a stream reset before its request started.
     ///
     /// Returns whether the connection stays open.
     func unusedStreamWasReset() -> Bool {
         self.unusedStreams += 1
-        if self.unusedStreams > HTTP3Configuration.unusedStreamsMax { self.end(after: .requests) }
-        return !self.isBroken
+        if self.unusedStreams > HTTP3Configuration.unusedStreamsMax { self.end(after: .rapidReset) }
+        return !self.ignoresInput
     }
 
     /// Enables keep-alive, which prevents an idle timeout while the client waits for a response.
-    package func keepAlive(_ isKept: Bool) {
+    package func keepAlive(_ isEnabled: Bool) {
         // Chromium gives up after 30 s of silence.
-        quic_keep_alive(self.handle, isKept ? min(10_000_000_000, self.configuration.timeouts.idle / 3) : 0)
+        quic_keep_alive(self.handle, isEnabled ? min(10_000_000_000, self.configuration.timeouts.idle / 3) : 0)
     }
 
     // MARK: Shutdown
@@ -222,20 +222,20 @@ package final class HTTP3Session: MultiplexedSession {
     /// Sends GOAWAY.
     ///
     /// Requests in flight are still served unless `isFinal` is set (RFC 9114 section 5.2).
-    package func sayGoodbye(isFinal: Bool) {
+    package func sendGoAway(isFinal: Bool) {
         guard self.state == .open, self.isEstablished else { return }
-        self.use { quic_say_goodbye($0, isFinal) }
+        self.withHandle { quic_say_goodbye($0, isFinal) }
     }
 
     /// Closes the connection and aborts all streams.
     package func end(_ code: HTTP2ErrorCode) {
         guard self.state == .open else { return }
-        (self.state, self.isBroken) = (.closing, true)
-        self.use { quic_set_error($0, HTTP3ErrorCode(code).rawValue) }
+        (self.state, self.ignoresInput) = (.closing, true)
+        self.withHandle { quic_set_error($0, HTTP3ErrorCode(code).rawValue) }
     }
 
     override func end(after abuse: ClientAbuse) {
-        if !self.isBroken { self.abuse = abuse }
+        if !self.ignoresInput { self.abuse = abuse }
         self.end(.enhanceYourCalm)
     }
 
@@ -250,9 +250,9 @@ package final class HTTP3Session: MultiplexedSession {
         var budget = Int(quic_burst_size(self.handle))
         var destination = quic_destination()
         while self.state == .open, budget > 0 {
-            let count = quic_write(self.handle, sink.room, &destination, now)
+            let count = quic_write(self.handle, sink.packetBuffer, &destination, now)
             if count > 0 {
-                self.hand(count, to: sink, &destination)
+                self.emit(count, to: sink, &destination)
                 budget -= count
             } else if count < 0 {
                 self.end(.internalError)
@@ -265,23 +265,23 @@ package final class HTTP3Session: MultiplexedSession {
             return budget <= 0
         }
         self.state = .closed
-        let count = quic_write_close(self.handle, HTTP3ErrorCode.noError.rawValue, sink.room, &destination, now)
-        if count > 0 { self.hand(count, to: sink, &destination) }
+        let count = quic_write_close(self.handle, HTTP3ErrorCode.noError.rawValue, sink.packetBuffer, &destination, now)
+        if count > 0 { self.emit(count, to: sink, &destination) }
         return false
     }
 
-    private func hand(_ count: Int, to sink: some PacketSink, _ destination: inout quic_destination) {
-        let (length, congestion) = (Int(destination.address_count), destination.congestion)
+    private func emit(_ count: Int, to sink: some PacketSink, _ destination: inout quic_destination) {
+        let (length, ecn) = (Int(destination.address_count), destination.congestion)
         withUnsafeBytes(of: &destination.address) {
-            sink.send(count, to: UnsafeRawBufferPointer(rebasing: $0[..<length]), congestion: congestion)
+            sink.send(count, to: UnsafeRawBufferPointer(rebasing: $0[..<length]), ecn: ecn)
         }
     }
 
     /// Resets the streams that are due; returns whether there were any.
     private func finishResets() -> Bool {
-        guard !self.resetsDue.isEmpty else { return false }
-        let streams = self.resetsDue
-        self.resetsDue = []
+        guard !self.pendingResets.isEmpty else { return false }
+        let streams = self.pendingResets
+        self.pendingResets = []
         for case let stream as HTTP3Stream in streams { stream.finishReset() }
         return true
     }
@@ -313,8 +313,8 @@ package protocol QUICSessionDelegate: AnyObject {
 /// Receives a QUIC connection's outbound packets.
 package protocol PacketSink: AnyObject {
     /// The buffer for the next packet, with room for ``QUICPacket/sizeMax`` bytes.
-    var room: UnsafeMutableRawPointer { get }
+    var packetBuffer: UnsafeMutableRawPointer { get }
 
     /// Sends `count` bytes from `packetBuffer` with the given ECN bits.
-    func send(_ count: Int, to address: UnsafeRawBufferPointer, congestion: UInt8)
+    func send(_ count: Int, to address: UnsafeRawBufferPointer, ecn: UInt8)
 }

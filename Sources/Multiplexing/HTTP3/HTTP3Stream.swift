@@ -4,7 +4,7 @@ import HTTPWire
 /// A stream of a client's HTTP/3 connection.
 final class HTTP3Stream: MessageStream {
     /// The maximum number of body bytes passed to the library at once.
-    private static let pieceMax = 16_384
+    private static let chunkSizeMax = 16_384
 
     let id: Int64
     private unowned(unsafe) let session: HTTP3Session
@@ -12,80 +12,80 @@ final class HTTP3Stream: MessageStream {
     private var section: HeaderSection?
     /// The section's size so far, including per-header overhead.
     private var sectionSize = 0
-    private var isHeadUnsettled = false
+    private var isHeadPending = false
     /// Body chunks retained for retransmission, oldest first.
-    private var pieces: [UnsafeMutableRawBufferPointer] = []
+    private var unacknowledgedChunks: [UnsafeMutableRawBufferPointer] = []
     /// The acknowledged bytes of the first chunk.
     private var acknowledged = 0
-    private var isForgotten = false
+    private var isClosedByLibrary = false
 
     init(_ id: Int64, session: HTTP3Session) {
         self.id = id
         self.session = session
         super.init(of: session)
-        let section = session.workspace.takeRequest()
+        let section = session.bufferPool.takeRequest()
         section.begin(limit: session.headLimits.headerSize)
         self.section = section
     }
 
-    deinit { for piece in self.pieces { piece.deallocate() } }
+    deinit { for chunk in self.unacknowledgedChunks { chunk.deallocate() } }
 
     // MARK: The request
 
     /// Adds a header.
     ///
     /// Returns false if the section is so large that the connection is closed.
-    func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSecret: Bool) -> Bool {
-        self.sectionSize += name.count + value.count + HeadLimits.fieldOverhead
+    func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool) -> Bool {
+        self.sectionSize += name.count + value.count + HeadLimits.headerOverhead
         guard self.sectionSize <= self.session.configuration.abusiveSectionSize else {
-            self.session.end(after: .fields)
+            self.session.end(after: .oversizedHeaders)
             return false
         }
-        self.section?.fieldArrived(name, value)
-        if isSecret { self.secretArrived(name) }
+        self.section?.headerArrived(name, value)
+        if isSensitive { self.recordSensitiveHeader(name) }
         return true
     }
 
-    func fieldsEnded(endsStream: Bool) {
+    func headersEnded(endsStream: Bool) {
         guard self.input == .section else { return self.finishSection(endsStream: true) }
         // FIN may arrive separately from the headers. Without waiting, such a GET would appear to have a body.
-        self.isHeadUnsettled = true
-        if endsStream { self.settleHead(endsStream: true) } else { self.session.unsettled.append(self) }
+        self.isHeadPending = true
+        if endsStream { self.deliverPendingHead(endsStream: true) } else { self.session.streamsWithPendingHead.append(self) }
     }
 
     /// Passes the buffered head to the delegate.
-    func settleHead(endsStream: Bool) {
-        guard self.isHeadUnsettled else { return }
-        self.isHeadUnsettled = false
+    func deliverPendingHead(endsStream: Bool) {
+        guard self.isHeadPending else { return }
+        self.isHeadPending = false
         self.finishSection(endsStream: endsStream)
     }
 
     private func finishSection(endsStream: Bool) {
         guard let section = self.section.take() else { return }
         if self.closeCode == nil { self.sectionEnded(section, endsStream: endsStream) }
-        self.session.workspace.giveBack(section)
+        self.session.bufferPool.release(section)
     }
 
     func beginTrailers() {
-        self.settleHead(endsStream: false)
-        let section = self.session.workspace.takeTrailers()
+        self.deliverPendingHead(endsStream: false)
+        let section = self.session.bufferPool.takeTrailers()
         section.begin(self.session.headLimits)
         (self.section, self.sectionSize) = (section, 0)
     }
 
     func bodyArrived(_ data: UnsafeRawBufferPointer) {
-        self.settleHead(endsStream: false)
+        self.deliverPendingHead(endsStream: false)
         if self.closeCode == nil { self.dataArrived(data) }
     }
 
     func requestEnded() {
-        self.settleHead(endsStream: true)
+        self.deliverPendingHead(endsStream: true)
         if self.closeCode == nil { self.bodyEnded() }
     }
 
-    func requestBroke(isMalformed: Bool) {
+    func requestAborted(isMalformed: Bool) {
         if isMalformed {
-            self.input = .refused
+            self.input = .malformed
         } else if self.input == .complete || self.output == .complete {
             // A client that has its response may reset its sending side and keep reading (RFC 9114 section 4.1).
             return
@@ -95,46 +95,46 @@ final class HTTP3Stream: MessageStream {
         self.session.streamClosed(self, .cancel)
     }
 
-    override func consume(_ count: Int) { self.session.use { quic_grant($0, self.id, UInt(count)) } }
+    override func consume(_ count: Int) { self.session.withHandle { quic_grant($0, self.id, UInt(count)) } }
 
     override func widenWindow() { self.consume(StreamReceiveWindow.fullSize - StreamReceiveWindow.initialSize) }
 
     // MARK: The response
 
     override func submitInterim(_ table: OutboundHeaderList) {
-        self.session.use { quic_submit_interim($0, self.id, table.fields, UInt(table.count)) }
+        self.session.withHandle { quic_submit_interim($0, self.id, table.headers, UInt(table.count)) }
     }
 
     override func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) {
-        table.protect(self.secretNames)
-        self.session.use { quic_submit_response($0, self.id, table.fields, UInt(table.count), hasBody) }
+        table.markNeverIndexed(self.sensitiveHeaderNames)
+        self.session.withHandle { quic_submit_response($0, self.id, table.headers, UInt(table.count), hasBody) }
     }
 
-    override func resumeBody() { self.session.use { quic_resume($0, self.id) } }
+    override func resumeBody() { self.session.withHandle { quic_resume($0, self.id) } }
 
     /// The library's callback for the next body chunk.
-    func bodyWanted(_ piece: inout quic_bytes) -> quic_body {
-        guard self.closeCode == nil, let user = self.user else { return .goes_on }
-        let waiting = user.waitingBytes
-        let isHeldUp = !self.pieces.isEmpty && self.session.unacknowledged >= HTTP3Configuration.unacknowledgedMax
-        let count = isHeldUp ? 0 : min(waiting, Self.pieceMax)
+    func readBody(_ chunk: inout quic_bytes) -> quic_body {
+        guard self.closeCode == nil, let delegate = self.delegate else { return .goes_on }
+        let waiting = delegate.pendingOutboundBytes
+        let isBlocked = !self.unacknowledgedChunks.isEmpty && self.session.unacknowledgedBytes >= HTTP3Configuration.unacknowledgedMax
+        let count = isBlocked ? 0 : min(waiting, Self.chunkSizeMax)
         if count > 0 {
             let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: count, alignment: 1)
-            user.takeWaiting(into: copy)
-            self.pieces.append(copy)
-            self.session.unacknowledged += count
-            piece = quic_bytes(UnsafeRawBufferPointer(copy))
-            self.tell(.room)
+            delegate.drainOutbound(into: copy)
+            self.unacknowledgedChunks.append(copy)
+            self.session.unacknowledgedBytes += count
+            chunk = quic_bytes(UnsafeRawBufferPointer(copy))
+            self.enqueueEvents(.writable)
         }
         guard count == waiting, self.output == .complete else {
-            self.isBodyAwaited = count == 0
+            self.isBodyDeferred = count == 0
             return .goes_on
         }
         defer { self.session.wasSent(self) }
         guard let trailers = self.trailers.take() else { return .ends }
         trailers.withUnsafeBytes { text in
             let table = self.table(of: text)
-            quic_submit_trailers(self.session.handle, self.id, table.fields, UInt(table.count))
+            quic_submit_trailers(self.session.handle, self.id, table.headers, UInt(table.count))
         }
         return .ends_with_trailers
     }
@@ -143,41 +143,41 @@ final class HTTP3Stream: MessageStream {
     func acknowledge(_ count: Int) {
         self.acknowledged += count
         var done = 0
-        while done < self.pieces.count, self.pieces[done].count <= self.acknowledged {
-            self.acknowledged -= self.pieces[done].count
-            self.release(self.pieces[done])
+        while done < self.unacknowledgedChunks.count, self.unacknowledgedChunks[done].count <= self.acknowledged {
+            self.acknowledged -= self.unacknowledgedChunks[done].count
+            self.release(self.unacknowledgedChunks[done])
             done += 1
         }
-        self.pieces.removeFirst(done)
+        self.unacknowledgedChunks.removeFirst(done)
         if done > 0 { self.flush() }
     }
 
-    private func release(_ piece: UnsafeMutableRawBufferPointer) {
-        self.session.unacknowledged -= piece.count
-        piece.deallocate()
+    private func release(_ chunk: UnsafeMutableRawBufferPointer) {
+        self.session.unacknowledgedBytes -= chunk.count
+        chunk.deallocate()
     }
 
     // MARK: Closing
 
     /// Resets the stream, or only its request side if the response was sent in full.
     func finishReset() {
-        guard !self.isForgotten else { return }
+        guard !self.isClosedByLibrary else { return }
         let code = self.resetCode ?? .noError
         if self.isSent, code == .noError {
-            let reason: HTTP3ErrorCode = self.input == .refused ? .messageError : .noError
+            let reason: HTTP3ErrorCode = self.input == .malformed ? .messageError : .noError
             quic_stop_reading(self.session.handle, self.id, reason.rawValue)
         } else {
             quic_reset(self.session.handle, self.id, HTTP3ErrorCode(code).rawValue)
         }
         // Do not wait for the libraries to close the stream: the client may never acknowledge the reset.
-        if self.isOver { self.session.streamClosed(self, code) }
+        if self.isFinished { self.session.streamClosed(self, code) }
     }
 
     /// Handles the libraries closing the stream.
     func wasClosed() {
-        self.isForgotten = true
-        for piece in self.pieces { self.release(piece) }
-        self.pieces = []
+        self.isClosedByLibrary = true
+        for chunk in self.unacknowledgedChunks { self.release(chunk) }
+        self.unacknowledgedChunks = []
         self.session.streamClosed(self, self.isSent ? .noError : .cancel)
         self.session.forget(self)
     }

@@ -5,36 +5,36 @@ import HTTPWire
 ///
 /// The library copies them and lowercases their names.
 final class OutboundHeaderList {
-    private(set) var fields: UnsafeMutablePointer<nghttp2_nv>
+    private(set) var headers: UnsafeMutablePointer<nghttp2_nv>
     private var capacity = 64
     private(set) var count = 0
 
-    init() { self.fields = .allocate(capacity: self.capacity) }
+    init() { self.headers = .allocate(capacity: self.capacity) }
 
-    deinit { self.fields.deallocate() }
+    deinit { self.headers.deallocate() }
 
     /// The number of leading entries reserved for pseudo-headers.
     private var reserved = 0
 
     /// Empties the table and reserves some entries at its beginning, which are filled later.
-    func clear(keeping places: Int = 0) {
-        self.reserved = places
-        self.count = places
+    func clear(reserving reservedCount: Int = 0) {
+        self.reserved = reservedCount
+        self.count = reservedCount
     }
 
     /// Appends a header.
     ///
     /// Sensitive headers are never indexed, because message sizes could leak them (RFC 7541 section 7.1).
-    func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSecret: Bool = false) {
+    func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool = false) {
         if self.count == self.capacity { self.grow() }
-        self.set(self.count, name, value, isSecret: isSecret)
+        self.set(self.count, name, value, isSensitive: isSensitive)
         self.count += 1
     }
 
     /// Fills a reserved entry.
-    func set(_ place: Int, _ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSecret: Bool = false) {
-        let flags = isSecret ? NGHTTP2_NV_FLAG_NO_INDEX.rawValue : NGHTTP2_NV_FLAG_NONE.rawValue
-        self.fields[place] = nghttp2_nv(
+    func set(_ index: Int, _ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool = false) {
+        let flags = isSensitive ? NGHTTP2_NV_FLAG_NO_INDEX.rawValue : NGHTTP2_NV_FLAG_NONE.rawValue
+        self.headers[index] = nghttp2_nv(
             name: Self.bytes(name),
             value: Self.bytes(value),
             namelen: name.count,
@@ -47,18 +47,18 @@ final class OutboundHeaderList {
     ///
     /// Returns false if it is malformed.
     func add(line: UnsafeRawBufferPointer) -> Bool {
-        guard let field = SerializedHeader(line) else { return false }
-        self.add(field.name, field.value)
+        guard let header = SerializedHeader(line) else { return false }
+        self.add(header.name, header.value)
         return true
     }
 
     /// Keeps the headers with these lowercase names out of the compression table.
-    func protect(_ names: [[UInt8]]) {
+    func markNeverIndexed(_ names: [[UInt8]]) {
         guard !names.isEmpty else { return }
-        for place in self.reserved..<self.count {
-            let text = UnsafeRawBufferPointer(start: self.fields[place].name, count: self.fields[place].namelen)
+        for index in self.reserved..<self.count {
+            let text = UnsafeRawBufferPointer(start: self.headers[index].name, count: self.headers[index].namelen)
             if names.contains(where: { $0.withUnsafeBytes { ASCII.equals(text, lowercase: $0) } }) {
-                self.fields[place].flags |= UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue)
+                self.headers[index].flags |= UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue)
             }
         }
     }
@@ -66,10 +66,10 @@ final class OutboundHeaderList {
     /// Removes all headers with this lowercase name.
     func remove(_ name: StaticString) {
         var kept = self.reserved
-        for place in self.reserved..<self.count {
-            let text = UnsafeRawBufferPointer(start: self.fields[place].name, count: self.fields[place].namelen)
+        for index in self.reserved..<self.count {
+            let text = UnsafeRawBufferPointer(start: self.headers[index].name, count: self.headers[index].namelen)
             if ASCII.equals(text, lowercase: UnsafeRawBufferPointer(name)) { continue }
-            self.fields[kept] = self.fields[place]
+            self.headers[kept] = self.headers[index]
             kept += 1
         }
         self.count = kept
@@ -77,11 +77,11 @@ final class OutboundHeaderList {
 
     /// The value of the last header with this lowercase name, if any.
     func value(of name: StaticString) -> UnsafeRawBufferPointer? {
-        for place in (0..<self.count).reversed() {
-            let field = self.fields[place]
-            let text = UnsafeRawBufferPointer(start: field.name, count: field.namelen)
+        for index in (0..<self.count).reversed() {
+            let header = self.headers[index]
+            let text = UnsafeRawBufferPointer(start: header.name, count: header.namelen)
             if ASCII.equals(text, lowercase: UnsafeRawBufferPointer(name)) {
-                return UnsafeRawBufferPointer(start: field.value, count: field.valuelen)
+                return UnsafeRawBufferPointer(start: header.value, count: header.valuelen)
             }
         }
         return nil
@@ -94,10 +94,10 @@ final class OutboundHeaderList {
 
     @inline(never)
     private func grow() {
-        let fields = UnsafeMutablePointer<nghttp2_nv>.allocate(capacity: 2 * self.capacity)
-        fields.update(from: self.fields, count: self.count)
-        self.fields.deallocate()
-        self.fields = fields
+        let headers = UnsafeMutablePointer<nghttp2_nv>.allocate(capacity: 2 * self.capacity)
+        headers.update(from: self.headers, count: self.count)
+        self.headers.deallocate()
+        self.headers = headers
         self.capacity *= 2
     }
 }

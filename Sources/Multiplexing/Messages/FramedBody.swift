@@ -11,26 +11,26 @@ enum InboundBodyFraming: Equatable {
     case tunnel
 
     /// Whether all announced bytes have arrived, or there is no body.
-    var isWhole: Bool { self == .none || self == .length(0) }
+    var isComplete: Bool { self == .none || self == .length(0) }
 
     /// Forwards body data.
     ///
     /// Throws if it exceeds Content-Length.
-    mutating func append(_ data: UnsafeRawBufferPointer, to user: any MessageStreamDelegate) throws(HeaderSectionError) {
+    mutating func append(_ data: UnsafeRawBufferPointer, to delegate: any MessageStreamDelegate) throws(HeaderSectionError) {
         switch self {
         case .none: throw .malformedLength
         case .length(let left):
             guard left >= UInt64(data.count) else { throw .malformedLength }
             self = .length(left - UInt64(data.count))
-            user.keep(data)
-        case .tunnel: user.keep(data)
+            delegate.bufferInbound(data)
+        case .tunnel: delegate.bufferInbound(data)
         case .chunked:
             withUnsafeTemporaryAllocation(byteCount: ChunkSizeLine.lengthMax, alignment: 1) { line in
                 let count = ChunkSizeLine.write(UInt64(data.count), into: line)
-                user.keep(UnsafeRawBufferPointer(rebasing: line[..<count]))
+                delegate.bufferInbound(UnsafeRawBufferPointer(rebasing: line[..<count]))
             }
-            user.keep(data)
-            user.keep(UnsafeRawBufferPointer("\r\n"))
+            delegate.bufferInbound(data)
+            delegate.bufferInbound(UnsafeRawBufferPointer("\r\n"))
         }
     }
 
@@ -39,15 +39,15 @@ enum InboundBodyFraming: Equatable {
     /// Throws if it is shorter than Content-Length.
     ///
     /// Serialized `trailers` are dropped unless the body is chunked, because HTTP/1.1 has no other way to send them.
-    mutating func end(trailers: UnsafeRawBufferPointer?, to user: any MessageStreamDelegate) throws(HeaderSectionError) {
+    mutating func end(trailers: UnsafeRawBufferPointer?, to delegate: any MessageStreamDelegate) throws(HeaderSectionError) {
         let framing = self
         self = .none
         if case .length(let left) = framing, left > 0 { throw .malformedLength }
         // A tunnel carries nothing but data (RFC 9113 section 8.5).
         guard framing != .tunnel || trailers == nil else { throw .sectionInTunnel }
         guard framing == .chunked else { return }
-        user.keep(UnsafeRawBufferPointer("0\r\n"))
-        if let trailers { user.keep(trailers) }
-        user.keep(UnsafeRawBufferPointer("\r\n"))
+        delegate.bufferInbound(UnsafeRawBufferPointer("0\r\n"))
+        if let trailers { delegate.bufferInbound(trailers) }
+        delegate.bufferInbound(UnsafeRawBufferPointer("\r\n"))
     }
 }

@@ -8,25 +8,25 @@ package import HTTPWire
 /// value for HTTP/2 backends.
 package struct WebSocketKey: Equatable, Sendable {
     /// The value of `Sec-WebSocket-Key`.
-    package let text: String
+    package let value: String
 
-    init(_ text: String) { self.text = text }
+    init(_ value: String) { self.value = value }
 
     /// Creates a key from 128 random bits.
     init(_ bits: (UInt64, UInt64)) {
-        self.text = withUnsafeBytes(of: bits) { Base64.text(of: Array($0)) }
+        self.value = withUnsafeBytes(of: bits) { Base64.text(of: Array($0)) }
     }
 
     /// The value of `Sec-WebSocket-Accept`.
-    var answer: String {
-        Base64.text(of: SHA1.hash(Array((self.text + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11").utf8)))
+    var acceptValue: String {
+        Base64.text(of: SHA1.hash(Array((self.value + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11").utf8)))
     }
 
     /// Whether the parsed response has the correct `Sec-WebSocket-Accept`.
-    package func isAnswered(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
+    package func isAccepted(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
         let name = UnsafeRawBufferPointer("sec-websocket-accept")
-        guard let index = parser.firstField(named: name, in: bytes) else { return false }
-        return parser.field(index).value.slice(of: bytes).elementsEqual(self.answer.utf8)
+        guard let index = parser.firstHeaderIndex(named: name, in: bytes) else { return false }
+        return parser.header(index).value.slice(of: bytes).elementsEqual(self.acceptValue.utf8)
     }
 }
 

@@ -18,7 +18,7 @@ struct OutboundMessageParser {
         /// There are no usable bytes.
         case nothing
         /// The bytes are not in the proxy's output format.
-        case broken
+        case malformed
     }
 
     private enum State {
@@ -35,45 +35,45 @@ struct OutboundMessageParser {
         /// All further bytes belong to another protocol.
         case tunnel
         /// The message is complete, and further bytes are ignored.
-        case over
+        case finished
     }
 
     private var state = State.head
 
     /// Moves past the head to a body with the given framing.
-    mutating func headWasUsed(_ framing: OutboundHead.Framing, isTunnel: Bool) {
+    mutating func beginBody(_ framing: OutboundHead.Framing, isTunnel: Bool) {
         switch framing {
         case _ where isTunnel: self.state = .tunnel
-        case .none, .length(0): self.state = .over
+        case .none, .length(0): self.state = .finished
         case .length(let length): self.state = .length(length)
         case .chunked:
             var decoder = ChunkedDecoder()
-            decoder.trailers = .written
+            decoder.trailers = .http2Output
             self.state = .chunks(decoder)
         }
     }
 
     /// Marks the message as complete.
-    mutating func end() { self.state = .over }
+    mutating func end() { self.state = .finished }
 
     /// Classifies the start of `bytes`.
     mutating func next(_ bytes: UnsafeRawBufferPointer) -> Part {
         switch self.state {
         case .head: return bytes.isEmpty ? .nothing : .head
         case .length(0):
-            self.state = .over
+            self.state = .finished
             return .end(0)
         case .length(let left):
             let count = Int(min(left, UInt64(bytes.count)))
             self.state = .length(left - UInt64(count))
             return count == 0 ? .nothing : .payload(count)
-        case .chunks(let decoder): return self.nextOfChunks(bytes, decoder)
+        case .chunks(let decoder): return self.nextChunkedPart(bytes, decoder)
         case .tunnel: return bytes.isEmpty ? .nothing : .payload(bytes.count)
-        case .over: return .nothing
+        case .finished: return .nothing
         }
     }
 
-    private mutating func nextOfChunks(_ bytes: UnsafeRawBufferPointer, _ start: ChunkedDecoder) -> Part {
+    private mutating func nextChunkedPart(_ bytes: UnsafeRawBufferPointer, _ start: ChunkedDecoder) -> Part {
         var decoder = start
         let isTrailer = decoder.isInTrailers
         let event = decoder.next(bytes)
@@ -81,12 +81,12 @@ struct OutboundMessageParser {
         switch event {
         case .data(let count): return .payload(count)
         case .framing(let count): return isTrailer ? .trailer(count) : .framing(count)
-        case .replaced(let count, _), .mended(let count, _), .drop(let count): return .framing(count)
+        case .replaced(let count, _), .repaired(let count, _), .drop(let count): return .framing(count)
         case .end(let count):
-            self.state = .over
+            self.state = .finished
             return .end(count)
-        case .needMore: return bytes.isEmpty ? .nothing : .broken
-        case .failed: return .broken
+        case .needMore: return bytes.isEmpty ? .nothing : .malformed
+        case .failed: return .malformed
         }
     }
 }

@@ -21,9 +21,9 @@ package struct ConnectionID: Hashable, Sendable {
 
     package static let size = 20
     /// The offsets of the slot byte and of the byte that masks it.
-    package static let slotPlaces = (slot: 17, mask: 1)
+    package static let slotOffsets = (slot: 17, mask: 1)
     /// The offsets of the two check bytes and of their copy.
-    package static let checkPlaces = (original: 2, copy: 18)
+    package static let checkOffsets = (original: 2, copy: 18)
 
     /// The zero-padded ID, with its length in the last byte.
     private var words: (UInt64, UInt64, UInt64) = (0, 0, 0)
@@ -31,17 +31,17 @@ package struct ConnectionID: Hashable, Sendable {
     /// Returns nil if `bytes` is longer than 20.
     package init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count <= Self.size else { return nil }
-        withUnsafeMutableBytes(of: &self.words) { own in
-            own.copyMemory(from: bytes)
-            own[own.count - 1] = UInt8(bytes.count)
+        withUnsafeMutableBytes(of: &self.words) { storage in
+            storage.copyMemory(from: bytes)
+            storage[storage.count - 1] = UInt8(bytes.count)
         }
     }
 
     /// Creates an ID in the node-issued layout.
     init(_ kind: Kind, block: [UInt8], slot: Int) {
-        withUnsafeMutableBytes(of: &self.words) { own in
-            own.copyBytes(from: [kind.rawValue] + block + [UInt8(slot) ^ block[0], block[1], block[2]])
-            own[own.count - 1] = UInt8(Self.size)
+        withUnsafeMutableBytes(of: &self.words) { storage in
+            storage.copyBytes(from: [kind.rawValue] + block + [UInt8(slot) ^ block[0], block[1], block[2]])
+            storage[storage.count - 1] = UInt8(Self.size)
         }
     }
 
@@ -52,7 +52,7 @@ package struct ConnectionID: Hashable, Sendable {
     /// The packet kind; nil if the ID was not issued by a node.
     package var kind: Kind? {
         self.withBytes { bytes in
-            let (original, copy) = Self.checkPlaces
+            let (original, copy) = Self.checkOffsets
             guard bytes.count == Self.size, bytes[original] == bytes[copy], bytes[original + 1] == bytes[copy + 1]
             else {
                 return nil
@@ -62,7 +62,7 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     /// The socket index; valid only if ``kind`` is not nil.
-    package var slot: Int { self.withBytes { Int($0[Self.slotPlaces.slot] ^ $0[Self.slotPlaces.mask]) } }
+    package var slot: Int { self.withBytes { Int($0[Self.slotOffsets.slot] ^ $0[Self.slotOffsets.mask]) } }
 
     /// The encrypted block; valid only if ``kind`` is not nil.
     var block: [UInt8] { self.withBytes { Array($0[1...16]) } }

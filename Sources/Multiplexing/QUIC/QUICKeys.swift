@@ -47,13 +47,13 @@ package struct QUICSocketGroupID: Hashable, Sendable {
 package struct QUICKeys: Sendable {
     /// The keys derived from one secret.
     package struct Key: Sendable {
-        fileprivate let ids: AES128
+        fileprivate let connectionIDCipher: AES128
         /// The secret for address validation tokens.
-        let tokens: [UInt8]
+        let addressTokenSecret: [UInt8]
         /// The secret for stateless reset tokens.
-        let resets: [UInt8]
+        let statelessResetSecret: [UInt8]
         /// The key for TLS session tickets.
-        let tickets: [UInt8]
+        let ticketKey: [UInt8]
         /// Authenticates packets between hosts.
         let relay: HMACSHA256
 
@@ -61,27 +61,27 @@ package struct QUICKeys: Sendable {
             let root = HMACSHA256(
                 key: HKDFSHA256.key(from: secret, salt: Array("apus quic 1".utf8), info: [], count: 32)
             )
-            func derive(_ purpose: String) -> [UInt8] { root.code(of: Array(purpose.utf8)) }
-            self.ids = AES128(key: SymmetricKey(data: Array(derive("ids").prefix(AES128.size))))
-            self.tokens = derive("tokens")
-            self.resets = derive("resets")
-            self.tickets = derive("tickets 1") + derive("tickets 2")
+            func derive(_ purpose: String) -> [UInt8] { root.authenticationCode(of: Array(purpose.utf8)) }
+            self.connectionIDCipher = AES128(key: SymmetricKey(data: Array(derive("ids").prefix(AES128.size))))
+            self.addressTokenSecret = derive("tokens")
+            self.statelessResetSecret = derive("resets")
+            self.ticketKey = derive("tickets 1") + derive("tickets 2")
             self.relay = HMACSHA256(key: SymmetricKey(data: derive("relay")))
         }
 
         /// Creates a connection ID that routes to a slot of a socket group.
-        package func makeID(_ home: QUICSocketGroupID, slot: Int) -> ConnectionID {
-            var block = home.bytes
+        package func makeID(_ socketGroup: QUICSocketGroupID, slot: Int) -> ConnectionID {
+            var block = socketGroup.bytes
             let used = block.count
             block += repeatElement(0, count: AES128.size - used)
             block.withUnsafeMutableBytes { quic_random($0.baseAddress?.advanced(by: used), UInt(AES128.size - used)) }
-            return ConnectionID(.client, block: self.ids.encrypt(block), slot: slot)
+            return ConnectionID(.client, block: self.connectionIDCipher.encrypt(block), slot: slot)
         }
 
         /// Decrypts an ID's socket group.
         ///
         /// The result is random if the ID was made with another key.
-        package func home(of id: ConnectionID) -> QUICSocketGroupID { QUICSocketGroupID(block: self.ids.decrypt(id.block)) }
+        package func socketGroup(of id: ConnectionID) -> QUICSocketGroupID { QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.block)) }
     }
 
     /// The key for new IDs, tokens and tickets.

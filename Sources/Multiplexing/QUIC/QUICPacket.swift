@@ -16,7 +16,7 @@ package struct QUICPacket {
     /// The maximum size of an outbound datagram.
     package static let sizeMax = Int(QUIC_PACKET_MAX)
     /// The minimum size of a datagram that opens a connection (RFC 9000 section 14.1).
-    private static let openingMin = 1_200
+    private static let initialSizeMin = 1_200
 
     package let form: Form
     package let datagram: UnsafeRawBufferPointer
@@ -45,15 +45,15 @@ package struct QUICPacket {
     package var id: ConnectionID? { ConnectionID(self.destination) }
 
     /// Writes a Version Negotiation packet.
-    package func writeVersions(to target: UnsafeMutableRawPointer) -> Int {
-        guard self.datagram.count >= Self.openingMin else { return 0 }
+    package func writeVersionNegotiation(to target: UnsafeMutableRawPointer) -> Int {
+        guard self.datagram.count >= Self.initialSizeMin else { return 0 }
         return max(0, quic_write_versions(target, quic_bytes(self.source), quic_bytes(self.destination)))
     }
 
     /// Writes a stateless reset (RFC 9000 section 10.3), using the `key` that issued the packet's ID.
-    package func writeReset(to target: UnsafeMutableRawPointer, key: QUICKeys.Key) -> Int {
+    package func writeStatelessReset(to target: UnsafeMutableRawPointer, key: QUICKeys.Key) -> Int {
         let count = UInt(min(self.datagram.count - 1, 43))
-        return key.resets.withUnsafeBytes {
+        return key.statelessResetSecret.withUnsafeBytes {
             max(0, quic_write_reset(target, count, quic_bytes(self.destination), quic_bytes($0)))
         }
     }
@@ -63,23 +63,23 @@ package struct QUICPacket {
 ///
 /// Addresses are raw socket addresses, and dates are Unix nanoseconds.
 package struct QUICInitialPacket {
-    private(set) var library = quic_opening()
+    private(set) var raw = quic_opening()
 
     /// Parses a packet and verifies its token; nil if it cannot open a connection.
     package init?(_ packet: QUICPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, date: UInt64) {
-        guard packet.form == .long, quic_opening_read(&self.library, quic_bytes(packet.datagram)) else { return nil }
-        for key in keys.all where !self.isProven {
-            key.tokens.withUnsafeBytes { quic_opening_check(&self.library, quic_bytes($0), quic_bytes(client), date) }
+        guard packet.form == .long, quic_opening_read(&self.raw, quic_bytes(packet.datagram)) else { return nil }
+        for key in keys.all where !self.isAddressValidated {
+            key.addressTokenSecret.withUnsafeBytes { quic_opening_check(&self.raw, quic_bytes($0), quic_bytes(client), date) }
         }
     }
 
     /// Whether a token has validated the client's address.
-    package var isProven: Bool { self.library.proof == .retry || self.library.proof == .earlier }
+    package var isAddressValidated: Bool { self.raw.proof == .retry || self.raw.proof == .earlier }
 
     /// Whether the packet carries an invalid Retry token.
     ///
     /// Clients do not accept a second Retry.
-    package var hasWrongToken: Bool { self.library.proof == .wrong }
+    package var hasInvalidRetryToken: Bool { self.raw.proof == .wrong }
 
     /// Writes a Retry packet with a new connection ID and an address validation token.
     package func writeRetry(
@@ -89,17 +89,17 @@ package struct QUICInitialPacket {
         keys: QUICKeys,
         date: UInt64
     ) -> Int {
-        var opening = self.library
+        var opening = self.raw
         return id.withBytes { id in
-            keys.current.tokens.withUnsafeBytes {
+            keys.current.addressTokenSecret.withUnsafeBytes {
                 max(0, quic_write_retry(target, &opening, quic_bytes(id), quic_bytes($0), quic_bytes(client), date))
             }
         }
     }
 
     /// Writes a packet that rejects the connection.
-    package func writeRefusal(to target: UnsafeMutableRawPointer) -> Int {
-        var opening = self.library
+    package func writeRejection(to target: UnsafeMutableRawPointer) -> Int {
+        var opening = self.raw
         return max(0, quic_write_refusal(target, &opening))
     }
 }

@@ -18,30 +18,30 @@ import Cryptography
 package struct RelayedPacket: Equatable {
     package static let addressesSize = 48
     private static let headSize = 1 + ConnectionID.size + 4 + addressesSize
-    private static let codeSize = 16
+    private static let macSize = 16
 
     /// The port and the slot at which the client's packets arrive.
-    package var entrance: (port: UInt16, slot: Int)
-    package var congestion: UInt8
+    package var ingress: (port: UInt16, slot: Int)
+    package var ecn: UInt8
     /// The client and local addresses, ``addressesSize`` bytes in total.
     package var addresses: [UInt8]
     package var packet: [UInt8]
 
-    package init(entrance: (port: UInt16, slot: Int), congestion: UInt8, addresses: [UInt8], packet: [UInt8]) {
-        self.entrance = entrance
-        self.congestion = congestion
+    package init(ingress: (port: UInt16, slot: Int), ecn: UInt8, addresses: [UInt8], packet: [UInt8]) {
+        self.ingress = ingress
+        self.ecn = ecn
         self.addresses = addresses
         self.packet = packet
     }
 
     /// Parses a datagram; nil unless one of the keys authenticates it.
     package init?(_ datagram: UnsafeRawBufferPointer, keys: QUICKeys) {
-        guard datagram.count > Self.headSize + Self.codeSize else { return nil }
-        let (bytes, code) = (Array(datagram.dropLast(Self.codeSize)), Array(datagram.suffix(Self.codeSize)))
-        guard keys.all.contains(where: { areEqual(Self.code(of: bytes, key: $0), code) }) else { return nil }
+        guard datagram.count > Self.headSize + Self.macSize else { return nil }
+        let (bytes, mac) = (Array(datagram.dropLast(Self.macSize)), Array(datagram.suffix(Self.macSize)))
+        guard keys.all.contains(where: { constantTimeEqual(Self.mac(of: bytes, key: $0), mac) }) else { return nil }
         let start = 1 + ConnectionID.size
-        self.entrance = (UInt16(bytes[start]) << 8 | UInt16(bytes[start + 1]), Int(bytes[start + 2]))
-        self.congestion = bytes[start + 3]
+        self.ingress = (UInt16(bytes[start]) << 8 | UInt16(bytes[start + 1]), Int(bytes[start + 2]))
+        self.ecn = bytes[start + 3]
         self.addresses = Array(bytes[(start + 4)..<Self.headSize])
         self.packet = Array(bytes[Self.headSize...])
     }
@@ -50,17 +50,17 @@ package struct RelayedPacket: Equatable {
     package func datagram(_ kind: ConnectionID.Kind, slot: Int, keys: QUICKeys) -> [UInt8] {
         var bytes: [UInt8] = [0x40]
         ConnectionID(kind, block: [UInt8](repeating: 0, count: 16), slot: slot).withBytes { bytes += $0 }
-        bytes += [UInt8(self.entrance.port >> 8), UInt8(self.entrance.port & 255), UInt8(self.entrance.slot)]
-        bytes += [self.congestion] + self.addresses + self.packet
-        return bytes + Self.code(of: bytes, key: keys.current)
+        bytes += [UInt8(self.ingress.port >> 8), UInt8(self.ingress.port & 255), UInt8(self.ingress.slot)]
+        bytes += [self.ecn] + self.addresses + self.packet
+        return bytes + Self.mac(of: bytes, key: keys.current)
     }
 
-    private static func code(of bytes: [UInt8], key: QUICKeys.Key) -> [UInt8] {
-        Array(key.relay.code(of: bytes).prefix(Self.codeSize))
+    private static func mac(of bytes: [UInt8], key: QUICKeys.Key) -> [UInt8] {
+        Array(key.relay.authenticationCode(of: bytes).prefix(Self.macSize))
     }
 
     package static func == (one: Self, other: Self) -> Bool {
-        one.entrance == other.entrance && one.congestion == other.congestion && one.addresses == other.addresses
+        one.ingress == other.ingress && one.ecn == other.ecn && one.addresses == other.addresses
             && one.packet == other.packet
     }
 }

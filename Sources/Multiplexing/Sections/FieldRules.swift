@@ -5,11 +5,11 @@ extension KnownHeader {
     ///
     /// An invalid one could change meaning when serialized as HTTP/1.1.
     init(checking name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
-        guard HeaderSyntax.isName(name) else { throw .malformedName }
-        guard HeaderSyntax.isValue(value) else { throw .malformedValue }
+        guard HeaderSyntax.isValidName(name) else { throw .malformedName }
+        guard HeaderSyntax.isValidValue(value) else { throw .malformedValue }
         let known = KnownHeader(name)
         switch known {
-        case .connection, .keepAlive, .proxyConnection, .transferEncoding, .upgrade: throw .connectionField
+        case .connection, .keepAlive, .proxyConnection, .transferEncoding, .upgrade: throw .connectionSpecificHeader
         default: self = known
         }
     }

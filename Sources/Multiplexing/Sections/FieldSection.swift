@@ -8,25 +8,25 @@ class HeaderSection {
     /// The violated rule and, if relevant, the header's name.
     struct Violation: Error {
         let rule: HeaderSectionError
-        let field: String?
+        let header: String?
     }
 
     /// The maximum size of the translated section.
     final var limit = 0
-    final var fault: Violation?
+    final var violation: Violation?
 
     func begin(limit: Int) {
         self.limit = limit
-        self.fault = nil
+        self.violation = nil
     }
 
-    final func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        guard self.fault == nil else { return }
+    final func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+        guard self.violation == nil else { return }
         do throws(HeaderSectionError) {
             try self.add(name, value)
         } catch {
-            let isNamed = error.isOfOneField && name.count <= 256
-            self.fault = Violation(rule: error, field: isNamed ? String(decoding: name, as: UTF8.self) : nil)
+            let isNamed = error.concernsSingleHeader && name.count <= 256
+            self.violation = Violation(rule: error, header: isNamed ? String(decoding: name, as: UTF8.self) : nil)
         }
     }
 
@@ -38,19 +38,19 @@ class HeaderSection {
 
     /// Throws any earlier violation, or else completes the section.
     final func finish(_ stream: MessageStream, endsStream: Bool) throws(Violation) {
-        if let fault = self.fault { throw fault }
+        if let violation = self.violation { throw violation }
         do throws(HeaderSectionError) {
             try self.complete(stream, endsStream: endsStream)
         } catch {
-            throw Violation(rule: error, field: nil)
+            throw Violation(rule: error, header: nil)
         }
     }
 }
 
 extension HeadLimits {
     /// The per-header overhead that HTTP/2 and HTTP/3 add to a section's size (RFC 9113 section 6.5.2).
-    static let fieldOverhead = 32
+    static let headerOverhead = 32
 
     /// The maximum section size, including that overhead.
-    var sectionSize: Int { self.headerSize + Self.fieldOverhead * self.headerFields }
+    var sectionSize: Int { self.headerSize + Self.headerOverhead * self.headerCount }
 }

@@ -19,14 +19,14 @@ struct ReusableByteBuffer: ~Copyable {
     /// Empties the buffer and releases excess capacity.
     mutating func clear() {
         self.count = 0
-        guard self.capacity > Self.keptMax else { return }
+        guard self.capacity > Self.retainedCapacityMax else { return }
         self.base.deallocate()
-        self.base = .allocate(byteCount: Self.keptMax, alignment: 8)
-        self.capacity = Self.keptMax
+        self.base = .allocate(byteCount: Self.retainedCapacityMax, alignment: 8)
+        self.capacity = Self.retainedCapacityMax
     }
 
     /// The maximum capacity kept after `clear()`.
-    private static let keptMax = 16_384
+    private static let retainedCapacityMax = 16_384
 
     mutating func append(_ bytes: UnsafeRawBufferPointer) {
         guard let start = bytes.baseAddress else { return }
@@ -61,7 +61,7 @@ struct ReusableByteBuffer: ~Copyable {
     }
 
     /// Appends a Content-Length header.
-    mutating func appendLength(_ length: UInt64) {
+    mutating func appendContentLength(_ length: UInt64) {
         self.append("Content-Length: ")
         withUnsafeTemporaryAllocation(byteCount: 20, alignment: 1) { digits in
             var (rest, start) = (length, digits.count)

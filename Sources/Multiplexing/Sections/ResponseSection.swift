@@ -8,48 +8,48 @@ final class ResponseHeaderSection: HeaderSection {
     private var length: UInt64?
     private var isGRPC = false
     /// The upgrade requested on this stream, which a 2xx status accepts.
-    private var change: UpgradeRequest?
+    private var upgradeRequest: UpgradeRequest?
 
     /// Resets the state for the next section.
-    func begin(limit: Int, change: UpgradeRequest?) {
+    func begin(limit: Int, upgradeRequest: UpgradeRequest?) {
         self.begin(limit: limit)
         self.text.clear()
         self.status = 0
         self.length = nil
         self.isGRPC = false
-        self.change = change
+        self.upgradeRequest = upgradeRequest
     }
 
     override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         if name.first == UInt8(ascii: ":") {
-            guard name.equals(":status") else { throw .unknownPseudoField }
+            guard name.equals(":status") else { throw .unknownPseudoHeader }
             // A section that starts with a regular header has already failed, so this must be a duplicate.
-            guard self.status == 0 else { throw .repeatedPseudoField }
-            try self.writeLine(value)
+            guard self.status == 0 else { throw .repeatedPseudoHeader }
+            try self.writeStatusLine(value)
             return
         }
-        guard self.status > 0 else { throw .missingPseudoField }
+        guard self.status > 0 else { throw .missingPseudoHeader }
         switch try KnownHeader(checking: name, value) {
-        case .te: throw .connectionField
+        case .te: throw .connectionSpecificHeader
         case .contentLength:
             guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
             self.length = length
         case _ where self.text.count >= self.limit: break
         default:
             // Dropped, because the proxy computes the accept value for the client's key.
-            if self.change != nil, name.equals("sec-websocket-accept") { return }
+            if self.upgradeRequest != nil, name.equals("sec-websocket-accept") { return }
             if name.equals("content-type") { self.isGRPC = value.isGRPC }
             self.text.appendLine(name, value)
         }
     }
 
-    private func writeLine(_ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+    private func writeStatusLine(_ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         let isNumber = value.count == 3 && value.allSatisfy { UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 }
         let status = isNumber ? value.reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) } : 0
         // HTTP/2 does not switch protocols (RFC 9113 section 8.6).
         guard status >= 100, status != 101 else { throw .malformedStatus }
         self.status = status
-        if self.change != nil, 200..<300 ~= status {
+        if self.upgradeRequest != nil, 200..<300 ~= status {
             self.status = 101
             self.text.append("HTTP/1.1 101 Switching Protocols\r\n")
             return
@@ -62,7 +62,7 @@ final class ResponseHeaderSection: HeaderSection {
     }
 
     override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
-        guard self.status > 0 else { throw .missingPseudoField }
+        guard self.status > 0 else { throw .missingPseudoHeader }
         let body = try self.endHead(stream, endsStream: endsStream)
         let isFinal = self.status >= 200 || body == .tunnel
         stream.responseArrived(head: self.text.bytes, body: body, isFinal: isFinal, endsStream: endsStream)
@@ -70,9 +70,9 @@ final class ResponseHeaderSection: HeaderSection {
 
     /// Completes the head, and returns the framing of the body.
     private func endHead(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) -> InboundBodyFraming {
-        if self.status == 101, let change = self.change {
-            self.text.append(string: "Connection: Upgrade\r\nUpgrade: \(change.name)\r\n")
-            if let key = change.key { self.text.append(string: "Sec-WebSocket-Accept: \(key.answer)\r\n") }
+        if self.status == 101, let upgradeRequest = self.upgradeRequest {
+            self.text.append(string: "Connection: Upgrade\r\nUpgrade: \(upgradeRequest.name)\r\n")
+            if let key = upgradeRequest.key { self.text.append(string: "Sec-WebSocket-Accept: \(key.acceptValue)\r\n") }
             self.text.append("\r\n")
             return .tunnel
         }
@@ -82,14 +82,14 @@ final class ResponseHeaderSection: HeaderSection {
             return .none
         }
         var body = InboundBodyFraming.none
-        if stream.isToHead || self.status == 204 || self.status == 304 {
-            if let length = self.length { self.text.appendLength(length) }
+        if stream.isHeadRequest || self.status == 204 || self.status == 304 {
+            if let length = self.length { self.text.appendContentLength(length) }
         } else if endsStream {
             guard self.length ?? 0 == 0 else { throw .malformedLength }
             self.text.append("Content-Length: 0\r\n")
         } else if let length = self.length, !self.isGRPC {
             body = .length(length)
-            self.text.appendLength(length)
+            self.text.appendContentLength(length)
         } else {
             // gRPC needs trailers, which HTTP/1.1 allows only after a chunked body.
             body = .chunked

@@ -5,13 +5,13 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     /// The value has a control character such as CR, LF or NUL, or whitespace around it.
     case malformedValue
     /// An unknown or unexpected pseudo-header.
-    case unknownPseudoField
+    case unknownPseudoHeader
     /// A duplicate pseudo-header.
-    case repeatedPseudoField
+    case repeatedPseudoHeader
     /// A pseudo-header after regular headers.
-    case misplacedPseudoField
+    case misplacedPseudoHeader
     /// A required pseudo-header is missing or empty.
-    case missingPseudoField
+    case missingPseudoHeader
     case malformedMethod
     /// The path is missing, or would mean something else in a request line.
     case malformedPath
@@ -20,7 +20,7 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     /// Neither `http` nor `https`.
     case unknownScheme
     /// A hop-by-hop header such as Connection.
-    case connectionField
+    case connectionSpecificHeader
     /// `:authority` and Host name different hosts.
     case differingHosts
     /// Content-Length is invalid, duplicated, or does not match the body.
@@ -39,15 +39,15 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
         switch self {
         case .malformedName: "header name is not a lowercase token"
         case .malformedValue: "header value has a control character or surrounding whitespace"
-        case .unknownPseudoField: "unknown pseudo-header"
-        case .repeatedPseudoField: "duplicate :status"
-        case .misplacedPseudoField: "pseudo-header after regular headers"
-        case .missingPseudoField: "missing :status"
+        case .unknownPseudoHeader: "unknown pseudo-header"
+        case .repeatedPseudoHeader: "duplicate :status"
+        case .misplacedPseudoHeader: "pseudo-header after regular headers"
+        case .missingPseudoHeader: "missing :status"
         case .malformedMethod: "the method is not a token"
         case .malformedPath: "the path is malformed"
         case .malformedStatus: "invalid :status (must be 100 to 999, except 101)"
         case .unknownScheme: "an unknown scheme"
-        case .connectionField: "connection-specific header"
+        case .connectionSpecificHeader: "connection-specific header"
         case .differingHosts: ":authority and Host differ"
         case .malformedLength: "Content-Length is invalid, duplicated, or does not match the body"
         case .unfinishedTrailers: "trailers without END_STREAM"
@@ -57,5 +57,5 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     }
 
     /// Whether the error concerns one header, whose name is worth logging.
-    var isOfOneField: Bool { [.malformedName, .malformedValue, .connectionField].contains(self) }
+    var concernsSingleHeader: Bool { [.malformedName, .malformedValue, .connectionSpecificHeader].contains(self) }
 }

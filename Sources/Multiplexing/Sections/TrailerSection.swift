@@ -4,9 +4,9 @@ import HTTPWire
 final class TrailerSection: HeaderSection {
     private var text = ReusableByteBuffer()
     /// The gRPC status trailers, which are forwarded alone if the section is too large.
-    private var callEnd = ReusableByteBuffer(capacity: 256)
+    private var grpcStatusTrailers = ReusableByteBuffer(capacity: 256)
     /// The number of trailers received, and the limit.
-    private var (count, most) = (0, 0)
+    private var (count, countMax) = (0, 0)
 
     /// Bytes of `grpc-message` that are forwarded when the section is too long.
     private static let messageMax = 4_096
@@ -14,22 +14,22 @@ final class TrailerSection: HeaderSection {
     func begin(_ limits: HeadLimits) {
         self.begin(limit: limits.headerSize)
         self.text.clear()
-        self.callEnd.clear()
-        (self.count, self.most) = (0, limits.headerFields)
+        self.grpcStatusTrailers.clear()
+        (self.count, self.countMax) = (0, limits.headerCount)
     }
 
     override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
-        guard name.first != UInt8(ascii: ":") else { throw .misplacedPseudoField }
-        guard try KnownHeader(checking: name, value) != .te else { throw .connectionField }
+        guard name.first != UInt8(ascii: ":") else { throw .misplacedPseudoHeader }
+        guard try KnownHeader(checking: name, value) != .te else { throw .connectionSpecificHeader }
         self.count += 1
         if self.text.count < self.limit { self.text.appendLine(name, value) }
         if name.equals("grpc-status") || name.equals("grpc-message") {
-            self.callEnd.appendLine(name, Self.shortened(value))
+            self.grpcStatusTrailers.appendLine(name, Self.truncated(value))
         }
     }
 
     /// Truncates a message without splitting a percent escape.
-    private static func shortened(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    private static func truncated(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard message.count > self.messageMax else { return message }
         let start = message.prefix(self.messageMax)
         let cut = start.suffix(2).lastIndex(of: UInt8(ascii: "%")) ?? start.endIndex
@@ -39,7 +39,7 @@ final class TrailerSection: HeaderSection {
     override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         guard endsStream else { throw .unfinishedTrailers }
         // The empty line counts too.
-        let isTooLong = self.count > self.most || self.text.count + 2 > self.limit
-        try stream.messageEnded(trailers: isTooLong && self.callEnd.count > 0 ? self.callEnd.bytes : self.text.bytes)
+        let isTooLong = self.count > self.countMax || self.text.count + 2 > self.limit
+        try stream.messageEnded(trailers: isTooLong && self.grpcStatusTrailers.count > 0 ? self.grpcStatusTrailers.bytes : self.text.bytes)
     }
 }

@@ -3,30 +3,30 @@ import CNGHTTP2
 /// The kind of abuse for which a client's connection was closed.
 package enum ClientAbuse: Equatable, Sendable {
     /// Too many reset or malformed requests.
-    case requests
+    case rapidReset
     /// Too many overhead frames of this type.
-    case frames(UInt8)
+    case frameFlood(UInt8)
     /// Too many CONTINUATION frames.
-    case continuations
+    case continuationFlood
     /// Tiny flow control windows that force a frame for every few bytes.
-    case windows
+    case tinyWindows
     /// The client did not read its responses.
-    case unread
+    case unreadResponses
     /// A header section that expands far beyond the limit.
-    case fields
+    case oversizedHeaders
     /// Too many retired connection IDs.
-    case identifiers
+    case connectionIDFlood
 
     /// A description for logs.
-    package var text: String {
+    package var message: String {
         switch self {
-        case .requests: "too many reset or malformed requests"
-        case .frames(let type): "too many \(Self.name(of: type)) frames"
-        case .continuations: "header section split into too many CONTINUATION frames"
-        case .windows: "too many tiny flow control windows"
-        case .unread: "client is not reading responses"
-        case .fields: "header section far exceeds the size limit"
-        case .identifiers: "too many connection IDs"
+        case .rapidReset: "too many reset or malformed requests"
+        case .frameFlood(let type): "too many \(Self.name(of: type)) frames"
+        case .continuationFlood: "header section split into too many CONTINUATION frames"
+        case .tinyWindows: "too many tiny flow control windows"
+        case .unreadResponses: "client is not reading responses"
+        case .oversizedHeaders: "header section far exceeds the size limit"
+        case .connectionIDFlood: "too many connection IDs"
         }
     }
 

@@ -16,7 +16,7 @@ package class MessageStream {
         case body
         case complete
         /// The message is malformed, and further input is discarded.
-        case refused
+        case malformed
     }
 
     /// The progress of the outbound message.
@@ -26,38 +26,38 @@ package class MessageStream {
         /// The head has been written.
         ///
         /// Can transition to ``complete``.
-        case begun
+        case started
         /// Fully written, but possibly still blocked by flow control.
         case complete
     }
 
     unowned(unsafe) let owner: MultiplexedSession
     /// Set before the stream is used, and cleared when the `closed` event is delivered.
-    package var user: (any MessageStreamDelegate)?
+    package var delegate: (any MessageStreamDelegate)?
     /// The stream's index in the session's list.
-    var place = 0
+    var sessionIndex = 0
     /// The events not yet delivered to the delegate.
-    var news: StreamEvents = []
+    var events: StreamEvents = []
 
     // The inbound message.
     var input = InboundState.section
     private var body = InboundBodyFraming.none
     /// The reason the inbound message was rejected, if it was.
-    package private(set) var fault: (rule: HeaderSectionError, field: String?)?
+    package private(set) var violation: (rule: HeaderSectionError, field: String?)?
     /// The body bytes that the delegate has buffered but not consumed.
-    private var unusedBytes = 0
+    private var unconsumedBytes = 0
     private var window = StreamReceiveWindow()
 
     // The request.
     /// Whether the method is HEAD, so the response has no body regardless of its headers.
-    var isToHead = false
-    package internal(set) var isCall = false
+    var isHeadRequest = false
+    package internal(set) var isGRPC = false
     /// Whether this is an extended CONNECT (RFC 8441), for which any 2xx status opens a tunnel.
-    package private(set) var asksForProtocol = false
+    package private(set) var isExtendedConnect = false
     /// The generated WebSocket key that the backend must accept.
-    package private(set) var key: WebSocketKey?
+    package private(set) var webSocketKey: WebSocketKey?
     /// The upgrade requested from the backend, if any.
-    var change: UpgradeRequest?
+    var upgradeRequest: UpgradeRequest?
     /// Whether the stream is a tunnel for another protocol.
     package internal(set) var isTunnel = false
 
@@ -65,7 +65,7 @@ package class MessageStream {
     ///
     /// Intermediaries must preserve that flag (RFC 7541 section 6.2.3), so outbound headers with these names get it
     /// too.
-    package var secretNames: [[UInt8]] = []
+    package var sensitiveHeaderNames: [[UInt8]] = []
 
     // The outbound message.
     var output = OutboundState.pending
@@ -75,15 +75,15 @@ package class MessageStream {
     /// Whether the whole message, including its end, has been passed to the library.
     package internal(set) var isSent = false
     /// Whether the exchange is done with the tunnel, and whether it was aborted.
-    var (isLeft, isBroken) = (false, false)
+    var (isTunnelEnded, isBroken) = (false, false)
     /// The code for the reset that follows the final flush; nil derives it from the stream's state.
     var resetCode: HTTP2ErrorCode?
     /// Whether the library is waiting to be resumed with more body data.
-    var isBodyAwaited = false
+    var isBodyDeferred = false
     /// The call's gRPC status; nil while it is not known.
-    package internal(set) var callStatus: Int?
+    package internal(set) var grpcStatus: Int?
     /// Whether the stream is closed or has been reset.
-    package internal(set) var isOver = false
+    package internal(set) var isFinished = false
     /// The error code with which the library closed the stream; nil while it is open.
     package internal(set) var closeCode: HTTP2ErrorCode?
 
@@ -94,7 +94,7 @@ package class MessageStream {
     /// Sends a request head.
     ///
     /// Client sessions only.
-    func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult { .broken }
+    func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult { .malformed }
 
     /// Sends the headers of an interim response.
     func submitInterim(_ table: OutboundHeaderList) { preconditionFailure("abstract") }
@@ -132,20 +132,20 @@ package class MessageStream {
     var awaitsHead: Bool { self.input == .section }
 
     /// Records a header received as never-indexed.
-    func secretArrived(_ name: UnsafeRawBufferPointer) {
+    func recordSensitiveHeader(_ name: UnsafeRawBufferPointer) {
         // A message with more headers than the limit is rejected anyway.
-        guard self.secretNames.count < self.owner.headLimits.headerFields else { return }
-        self.secretNames.append(Array(name))
+        guard self.sensitiveHeaderNames.count < self.owner.headLimits.headerCount else { return }
+        self.sensitiveHeaderNames.append(Array(name))
     }
 
     /// Handles a client's request head.
-    func requestArrived(_ facts: RequestHeaderSection.Metadata, head: UnsafeRawBufferPointer, endsStream: Bool) {
-        self.isToHead = facts.isHead
+    func requestArrived(_ metadata: RequestHeaderSection.Metadata, head: UnsafeRawBufferPointer, endsStream: Bool) {
+        self.isHeadRequest = metadata.isHead
         // An extended CONNECT client would mistake the 200 of a gRPC error for an open tunnel.
-        self.isCall = facts.isGRPC && !facts.asksForProtocol
-        self.asksForProtocol = facts.asksForProtocol
-        self.key = facts.key
-        self.begin(head, facts.body, endsStream: endsStream)
+        self.isGRPC = metadata.isGRPC && !metadata.isExtendedConnect
+        self.isExtendedConnect = metadata.isExtendedConnect
+        self.webSocketKey = metadata.key
+        self.begin(head, metadata.body, endsStream: endsStream)
     }
 
     /// Handles a backend's interim or final response head.
@@ -153,26 +153,26 @@ package class MessageStream {
         if isFinal {
             self.begin(head, body, endsStream: endsStream)
         } else {
-            self.user?.keep(head)
-            self.tell(.text)
+            self.delegate?.bufferInbound(head)
+            self.enqueueEvents(.readable)
         }
     }
 
     private func begin(_ head: UnsafeRawBufferPointer, _ body: InboundBodyFraming, endsStream: Bool) {
-        self.user?.keep(head)
+        self.delegate?.bufferInbound(head)
         self.body = body
         // In a client session, the tunnel starts when the response accepts it.
         if !self.owner.isServer { self.isTunnel = body == .tunnel }
         self.input = endsStream ? .complete : .body
-        self.tell(endsStream ? [.text, .complete] : .text)
+        self.enqueueEvents(endsStream ? [.readable, .complete] : .readable)
     }
 
     /// Handles the end of a header or trailer section.
     func sectionEnded(_ section: HeaderSection, endsStream: Bool) {
-        do throws(HeaderSection.Fault) {
+        do throws(HeaderSection.Violation) {
             try section.finish(self, endsStream: endsStream)
         } catch {
-            self.refuse(error)
+            self.reject(error)
         }
     }
 
@@ -181,24 +181,24 @@ package class MessageStream {
         do throws(HeaderSectionError) {
             try self.messageEnded(trailers: nil)
         } catch {
-            self.refuse(HeaderSection.Violation(rule: error, field: nil))
+            self.reject(HeaderSection.Violation(rule: error, header: nil))
         }
     }
 
     /// Handles a chunk of body data.
     func dataArrived(_ data: UnsafeRawBufferPointer) {
-        guard self.input == .body, let user = self.user else {
-            if self.input == .section { self.refuse(HeaderSection.Violation(rule: .missingPseudoField, field: nil)) }
+        guard self.input == .body, let delegate = self.delegate else {
+            if self.input == .section { self.reject(HeaderSection.Violation(rule: .missingPseudoHeader, header: nil)) }
             self.consume(data.count)
             return
         }
         do throws(HeaderSectionError) {
-            try self.body.append(data, to: user)
-            self.unusedBytes += data.count
-            self.tell(.text)
+            try self.body.append(data, to: delegate)
+            self.unconsumedBytes += data.count
+            self.enqueueEvents(.readable)
         } catch {
             self.consume(data.count)
-            self.refuse(HeaderSection.Violation(rule: error, field: nil))
+            self.reject(HeaderSection.Violation(rule: error, header: nil))
         }
     }
 
@@ -206,39 +206,39 @@ package class MessageStream {
     ///
     /// Throws if it is incomplete.
     func messageEnded(trailers: UnsafeRawBufferPointer?) throws(HeaderSectionError) {
-        guard self.input == .body, let user = self.user else {
-            if self.input == .section { throw .missingPseudoField }
+        guard self.input == .body, let delegate = self.delegate else {
+            if self.input == .section { throw .missingPseudoHeader }
             return
         }
-        try self.body.end(trailers: trailers, to: user)
+        try self.body.end(trailers: trailers, to: delegate)
         self.input = .complete
-        self.tell([.text, .complete])
+        self.enqueueEvents([.readable, .complete])
     }
 
     /// Marks the inbound message as malformed and ignores the rest of it.
-    func refuse(_ fault: HeaderSection.Violation) {
-        guard self.input != .refused else { return }
-        self.input = .refused
-        self.fault = (fault.rule, fault.field)
-        self.tell(.fault)
+    func reject(_ violation: HeaderSection.Violation) {
+        guard self.input != .malformed else { return }
+        self.input = .malformed
+        self.violation = (violation.rule, violation.header)
+        self.enqueueEvents(.malformed)
     }
 
     /// Whether all of Content-Length has arrived, even if the stream has not ended.
-    package var isMessageWhole: Bool { self.input == .complete || (self.input == .body && self.body.isWhole) }
+    package var hasReceivedFullBody: Bool { self.input == .complete || (self.input == .body && self.body.isComplete) }
 
     /// Whether the inbound message has ended.
     package var isMessageComplete: Bool { self.input == .complete }
 
     /// Reopens the window after the delegate has consumed everything it buffered.
-    package func textWasUsed() {
-        let count = self.unusedBytes
-        self.unusedBytes = 0
-        guard count > 0, self.input == .body, !self.isOver else { return }
-        if self.owner.isServer, self.window.use(count) { self.widenWindow() }
+    package func inboundBytesConsumed() {
+        let count = self.unconsumedBytes
+        self.unconsumedBytes = 0
+        guard count > 0, self.input == .body, !self.isFinished else { return }
+        if self.owner.isServer, self.window.recordConsumed(count) { self.widenWindow() }
         self.consume(count)
     }
 
-    func tell(_ news: StreamEvents) { self.owner.tell(self, news) }
+    func enqueueEvents(_ events: StreamEvents) { self.owner.enqueueEvents(self, events) }
 }
 
 /// The flow control window for a request body (RFC 9113 section 6.9).
@@ -256,7 +256,7 @@ struct StreamReceiveWindow {
     /// Counts forwarded bytes.
     ///
     /// Returns true once, when the window should be enlarged.
-    mutating func use(_ count: Int) -> Bool {
+    mutating func recordConsumed(_ count: Int) -> Bool {
         guard self.used < Self.initialSize else { return false }
         self.used += count
         return self.used >= Self.initialSize

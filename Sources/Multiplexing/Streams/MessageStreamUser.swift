@@ -1,22 +1,22 @@
 /// Receives a stream's inbound message as HTTP/1.1 bytes and buffers its outbound body.
 package protocol MessageStreamDelegate: AnyObject {
     /// The outbound body bytes waiting for flow control.
-    var waitingBytes: Int { get }
+    var pendingOutboundBytes: Int { get }
 
     /// Buffers more of the inbound message.
     ///
     /// Must not call back into the session. Do any other work in ``streamChanged(_:)``.
-    func keep(_ text: UnsafeRawBufferPointer)
+    func bufferInbound(_ text: UnsafeRawBufferPointer)
 
     /// Fills `target` with the oldest pending outbound bytes.
     ///
     /// Must not call back into the session.
-    func takeWaiting(into target: UnsafeMutableRawBufferPointer)
+    func drainOutbound(into target: UnsafeMutableRawBufferPointer)
 
     /// Handles stream events.
     ///
     /// May call into the session.
-    func streamChanged(_ news: StreamEvents)
+    func streamChanged(_ events: StreamEvents)
 }
 
 /// The events on a stream since its delegate was last notified.
@@ -26,19 +26,19 @@ package struct StreamEvents: OptionSet, Sendable {
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// More inbound bytes were buffered.
-    package static let text = Self(rawValue: 1)
+    package static let readable = Self(rawValue: 1)
     /// The inbound message is complete.
     package static let complete = Self(rawValue: 2)
     /// The inbound message is malformed; see ``MessageStream/violation``.
-    package static let fault = Self(rawValue: 4)
+    package static let malformed = Self(rawValue: 4)
     /// Some of the pending outbound body was sent.
-    package static let room = Self(rawValue: 8)
+    package static let writable = Self(rawValue: 8)
     /// The stream is closed.
     ///
     /// This is the last event.
     package static let closed = Self(rawValue: 16)
     /// The peer does not support extended CONNECT, so the request was not sent.
-    package static let noTunnels = Self(rawValue: 32)
+    package static let extendedConnectUnsupported = Self(rawValue: 32)
 }
 
 /// Creates the delegates for a server session's streams.
@@ -46,7 +46,7 @@ package protocol StreamSessionDelegate: AnyObject {
     /// Returns the delegate for a new client stream.
     ///
     /// Must not call back into the session.
-    func user(for stream: MessageStream) -> any MessageStreamDelegate
+    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate
 }
 
 /// HTTP/2 error codes (RFC 9113 section 7).

@@ -6,9 +6,9 @@
 struct RapidResetLimiter {
     /// The client's status after a reset.
     enum Verdict: Equatable {
-        case fine
+        case allowed
         /// New requests are rejected for a while.
-        case refusing
+        case throttled
         /// The client keeps resetting streams, so its connection must be closed.
         case abuse
     }
@@ -16,35 +16,35 @@ struct RapidResetLimiter {
     /// The sustained number of resets allowed per second.
     static let perSecond = 200
 
-    private let most: Int
-    private var left: Int
+    private let burst: Int
+    private var remaining: Int
     private var second: UInt64 = 0
 
     /// Allows a burst of twice the stream limit, so that closing a browser tab never costs the connection.
     init(streams: Int) {
-        self.most = 2 * max(128, streams)
-        self.left = self.most
+        self.burst = 2 * max(128, streams)
+        self.remaining = self.burst
     }
 
     /// Whether new requests are currently rejected.
-    mutating func isRefusing(now: UInt64) -> Bool {
+    mutating func isThrottled(now: UInt64) -> Bool {
         self.refill(now: now)
-        return self.left < 0
+        return self.remaining < 0
     }
 
     /// Counts a cancelled request, or one sent while throttled.
-    mutating func gaveUp(now: UInt64) -> Verdict {
+    mutating func recordReset(now: UInt64) -> Verdict {
         self.refill(now: now)
-        self.left -= 1
-        return self.left >= 0 ? .fine : self.left >= -2 * self.most ? .refusing : .abuse
+        self.remaining -= 1
+        return self.remaining >= 0 ? .allowed : self.remaining >= -2 * self.burst ? .throttled : .abuse
     }
 
-    mutating func waited() { if self.left < self.most { self.left += 1 } }
+    mutating func recordCompletion() { if self.remaining < self.burst { self.remaining += 1 } }
 
     private mutating func refill(now: UInt64) {
         let second = now / 1_000_000_000
         guard second != self.second else { return }
         self.second = second
-        self.left = min(self.most, self.left + Self.perSecond)
+        self.remaining = min(self.burst, self.remaining + Self.perSecond)
     }
 }

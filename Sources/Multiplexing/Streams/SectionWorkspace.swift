@@ -20,7 +20,7 @@ package final class HeaderBufferPool {
 
     func takeTrailers() -> TrailerSection { self.trailers.take() ?? TrailerSection() }
 
-    func giveBack(_ section: HeaderSection) {
+    func release(_ section: HeaderSection) {
         switch section {
         case let section as RequestHeaderSection: self.request = section
         case let section as ResponseHeaderSection: self.response = section

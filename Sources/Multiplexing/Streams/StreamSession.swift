@@ -6,36 +6,36 @@ import HTTPWire
 /// loop.
 package class MultiplexedSession {
     package final let isServer: Bool
-    final let workspace: HeaderBufferPool
+    final let bufferPool: HeaderBufferPool
     /// The limits for headers and trailers, measured in HTTP/1.1 form.
     final let headLimits: HeadLimits
     /// Creates stream delegates in a server session; nil in a client session.
-    package final unowned(unsafe) var user: (any StreamSessionDelegate)?
+    package final unowned(unsafe) var delegate: (any StreamSessionDelegate)?
 
     /// The streams that are open, or have a request that waits to be sent.
     package final private(set) var streams: [MessageStream] = []
     /// The streams with undelivered events.
-    private final var changed: [MessageStream] = []
-    private final var isTelling = false
+    private final var streamsWithEvents: [MessageStream] = []
+    private final var isDispatching = false
     /// The streams to reset once their output has been flushed.
-    final var resetsDue: [MessageStream] = []
+    final var pendingResets: [MessageStream] = []
 
-    final var resets: RapidResetLimiter
+    final var resetLimiter: RapidResetLimiter
     /// The monotonic time of the last input, in nanoseconds.
     final var now: UInt64 = 0
     /// Whether new requests are rejected.
-    package final var refusesStreams = false
+    package final var rejectsNewStreams = false
     /// The abuse for which the connection was closed, if any.
     package final internal(set) var abuse: ClientAbuse?
     /// Whether all further input is ignored.
-    final var isBroken = false
+    final var ignoresInput = false
 
     /// Creates a session that allows a client `streams` concurrent streams.
-    init(isServer: Bool, headLimits: HeadLimits, streams: Int, workspace: HeaderBufferPool) {
+    init(isServer: Bool, headLimits: HeadLimits, streams: Int, bufferPool: HeaderBufferPool) {
         self.isServer = isServer
         self.headLimits = headLimits
-        self.workspace = workspace
-        self.resets = RapidResetLimiter(streams: streams)
+        self.bufferPool = bufferPool
+        self.resetLimiter = RapidResetLimiter(streams: streams)
     }
 
     /// Closes the connection of an abusive client.
@@ -44,27 +44,27 @@ package class MultiplexedSession {
     // MARK: Events
 
     /// Delivers pending events to the stream delegates, which may call into the session.
-    package final func tellUsers() {
-        guard !self.isTelling else { return }
-        self.isTelling = true
+    package final func dispatchEvents() {
+        guard !self.isDispatching else { return }
+        self.isDispatching = true
         var index = 0
-        while index < self.changed.count {
-            let stream = self.changed[index]
+        while index < self.streamsWithEvents.count {
+            let stream = self.streamsWithEvents[index]
             index += 1
-            let news = stream.news
-            stream.news = []
-            let user = stream.user
-            if news.contains(.closed) { stream.user = nil }
-            user?.streamChanged(news)
+            let events = stream.events
+            stream.events = []
+            let delegate = stream.delegate
+            if events.contains(.closed) { stream.delegate = nil }
+            delegate?.streamChanged(events)
         }
-        self.changed.removeAll(keepingCapacity: true)
-        self.isTelling = false
+        self.streamsWithEvents.removeAll(keepingCapacity: true)
+        self.isDispatching = false
     }
 
     /// Queues events for a stream's delegate.
-    final func tell(_ stream: MessageStream, _ news: StreamEvents) {
-        if stream.news.isEmpty { self.changed.append(stream) }
-        stream.news.formUnion(news)
+    final func enqueueEvents(_ stream: MessageStream, _ events: StreamEvents) {
+        if stream.events.isEmpty { self.streamsWithEvents.append(stream) }
+        stream.events.formUnion(events)
     }
 
     // MARK: Streams
@@ -73,13 +73,13 @@ package class MultiplexedSession {
     ///
     /// A rejected one is safe to retry.
     final func admitsRequest() -> Bool {
-        let isHasty = self.resets.isRefusing(now: self.now)
-        if isHasty, self.resets.gaveUp(now: self.now) == .abuse { self.end(after: .requests) }
-        return !self.refusesStreams && !isHasty
+        let isThrottled = self.resetLimiter.isThrottled(now: self.now)
+        if isThrottled, self.resetLimiter.recordReset(now: self.now) == .abuse { self.end(after: .rapidReset) }
+        return !self.rejectsNewStreams && !isThrottled
     }
 
-    final func keep(_ stream: MessageStream) {
-        stream.place = self.streams.count
+    final func register(_ stream: MessageStream) {
+        stream.sessionIndex = self.streams.count
         self.streams.append(stream)
     }
 
@@ -87,32 +87,32 @@ package class MultiplexedSession {
     final func streamClosed(_ stream: MessageStream, _ code: HTTP2ErrorCode) {
         guard stream.closeCode == nil else { return }
         stream.closeCode = code
-        self.judgeEnd(of: stream)
-        stream.isOver = true
+        self.recordEnd(of: stream)
+        stream.isFinished = true
         let last = self.streams.removeLast()
         if last !== stream {
-            self.streams[stream.place] = last
-            last.place = stream.place
+            self.streams[stream.sessionIndex] = last
+            last.sessionIndex = stream.sessionIndex
         }
-        self.tell(stream, .closed)
+        self.enqueueEvents(stream, .closed)
     }
 
     /// Counts malformed requests, and those cancelled before their response started, against the reset limit.
-    private final func judgeEnd(of stream: MessageStream) {
-        guard self.isServer, !self.isBroken else { return }
-        guard stream.input == .refused || (!stream.isOver && stream.output == .pending) else {
-            self.resets.waited()
+    private final func recordEnd(of stream: MessageStream) {
+        guard self.isServer, !self.ignoresInput else { return }
+        guard stream.input == .malformed || (!stream.isFinished && stream.output == .pending) else {
+            self.resetLimiter.recordCompletion()
             return
         }
-        if self.resets.gaveUp(now: self.now) == .abuse { self.end(after: .requests) }
+        if self.resetLimiter.recordReset(now: self.now) == .abuse { self.end(after: .rapidReset) }
     }
 
     /// Closes all streams after the connection has closed.
     package func connectionEnded() {
-        self.isBroken = true
+        self.ignoresInput = true
         while let stream = self.streams.last { self.streamClosed(stream, .cancel) }
-        self.resetsDue = []
-        self.tellUsers()
+        self.pendingResets = []
+        self.dispatchEvents()
     }
 
     /// Marks a stream's outbound message as sent.
@@ -122,9 +122,9 @@ package class MultiplexedSession {
     final func wasSent(_ stream: MessageStream) {
         stream.isSent = true
         guard self.isServer, stream.input != .complete else { return }
-        if !stream.isTunnel || stream.isLeft || stream.input == .refused { self.resetWhenFlushed(stream) }
+        if !stream.isTunnel || stream.isTunnelEnded || stream.input == .malformed { self.resetWhenFlushed(stream) }
     }
 
     /// Resets a stream after sending as much output as flow control allows.
-    final func resetWhenFlushed(_ stream: MessageStream) { self.resetsDue.append(stream) }
+    final func resetWhenFlushed(_ stream: MessageStream) { self.pendingResets.append(stream) }
 }

@@ -12,7 +12,7 @@ import Routing
 /// A list that fails to load keeps its entries.
 final class BanListRefresher: Sendable {
     /// The delay before retrying a failed URL, unless its interval is shorter.
-    private static let retryTime = Duration.seconds(60)
+    private static let retryDelay = Duration.seconds(60)
 
     private struct LoadState {
         /// The list object that was loaded.
@@ -21,37 +21,37 @@ final class BanListRefresher: Sendable {
         var list: IPBlocklist
         var stamp: FileStamp?
         var due = ContinuousClock.now
-        var isUnderWay = false
+        var isLoading = false
         var error: String?
     }
 
-    private let book: BanTable
+    private let table: BanTable
     private let client: RemoteListClient
     private let logger: Logger
     /// Keyed by file path or URL.
-    private let readings = NIOLockedValueBox<[String: LoadState]>([:])
+    private let loadStates = NIOLockedValueBox<[String: LoadState]>([:])
 
-    init(_ book: BanTable, client: RemoteListClient, logger: Logger) {
-        (self.book, self.client, self.logger) = (book, client, logger)
+    init(_ table: BanTable, client: RemoteListClient, logger: Logger) {
+        (self.table, self.client, self.logger) = (table, client, logger)
     }
 
     func report(_ sources: [BanList]) -> [BansDocument.List] {
         var seen: Set<String> = []
-        return sources.filter { seen.insert($0.place).inserted }.map { source in
-            let error = self.readings.withLockedValue { $0[source.place]?.error }
-            return BansDocument.List(name: source.name, entries: self.book.list(source).count, error: error)
+        return sources.filter { seen.insert($0.location).inserted }.map { source in
+            let error = self.loadStates.withLockedValue { $0[source.location]?.error }
+            return BansDocument.List(name: source.name, entries: self.table.list(source).count, error: error)
         }
     }
 
     /// Reloads a list if a refresh is due.
     func refresh(_ source: BanList) async {
-        let list = self.book.list(source)
-        let begun = self.readings.withLockedValue { readings -> LoadState? in
-            var reading = readings[source.place].flatMap { $0.list === list ? $0 : nil } ?? LoadState(list: list)
-            guard !reading.isUnderWay, reading.due <= .now else { return nil }
-            reading.isUnderWay = true
-            readings[source.place] = reading
-            return reading
+        let list = self.table.list(source)
+        let begun = self.loadStates.withLockedValue { loadStates -> LoadState? in
+            var loadState = loadStates[source.location].flatMap { $0.list === list ? $0 : nil } ?? LoadState(list: list)
+            guard !loadState.isLoading, loadState.due <= .now else { return nil }
+            loadState.isLoading = true
+            loadStates[source.location] = loadState
+            return loadState
         }
         guard let begun else { return }
         var next = begun
@@ -60,10 +60,10 @@ final class BanListRefresher: Sendable {
             next = (try? await NIOThreadPool.singleton.runIfActive { Self.read(path, after: begun) }) ?? begun
         case .url(let remote):
             next.error = await self.fetch(remote, into: list)
-            next.due = .now + (next.error == nil ? remote.interval : min(remote.interval, Self.retryTime))
+            next.due = .now + (next.error == nil ? remote.interval : min(remote.interval, Self.retryDelay))
         }
-        next.isUnderWay = false
-        self.readings.withLockedValue { [next] in $0[source.place] = next }
+        next.isLoading = false
+        self.loadStates.withLockedValue { [next] in $0[source.location] = next }
         guard let error = next.error, error != begun.error, !Task.isCancelled else { return }
         self.logger.error(
             "cannot load IP list; keeping its previous entries",
@@ -75,14 +75,14 @@ final class BanListRefresher: Sendable {
         var next = former
         next.stamp = FileStamp(path: path)
         // Skip a file that is unchanged or may still be being written.
-        if next.stamp != nil, next.stamp == former.stamp || former.stamp != nil && next.stamp?.isFresh == true {
+        if next.stamp != nil, next.stamp == former.stamp || former.stamp != nil && next.stamp?.isRecentlyModified == true {
             return former
         }
-        do throws(IPBlocklist.Fault) {
+        do throws(IPBlocklist.LoadError) {
             try former.list.read(file: path)
             next.error = nil
         } catch {
-            next.error = error.text
+            next.error = error.message
         }
         return next
     }
@@ -91,14 +91,14 @@ final class BanListRefresher: Sendable {
     private func fetch(_ remote: Pool.RemoteList, into list: IPBlocklist) async -> String? {
         switch await self.client.fetch(remote, remote.headers.map { ($0.name, $0.value) }) {
         case .failed(let reason): return reason
-        case .answer(200, _, let body):
+        case .response(200, _, let body):
             do {
                 try await NIOThreadPool.singleton.runIfActive { try list.read(body) }
                 return nil
             } catch {
-                return (error as? IPBlocklist.LoadError)?.text ?? "\(error)"
+                return (error as? IPBlocklist.LoadError)?.message ?? "\(error)"
             }
-        case .answer(let status, _, _): return "returned status \(status)"
+        case .response(let status, _, _): return "returned status \(status)"
         }
     }
 }

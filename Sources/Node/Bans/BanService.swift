@@ -18,31 +18,31 @@ final class BanService: Service {
         mutating func pack(_ packer: inout Packer) { packer.list(&self.offenses) }
     }
 
-    let book: BanTable
-    private let keepers: (clients: TableReplicator, networks: TableReplicator)
+    let banTable: BanTable
+    private let replicators: (clients: TableReplicator, networks: TableReplicator)
     private let lists: BanListRefresher
     private let configuration: @Sendable () -> Configuration
-    private let questions: MemberRPC
+    private let rpc: MemberRPC
     private let logger: Logger
 
     /// Creates the service.
     ///
     /// `configuration` returns the active configuration.
     init(
-        _ book: BanTable,
+        _ banTable: BanTable,
         _ part: Node.ClusterContext,
         client: RemoteListClient,
         configuration: @escaping @Sendable () -> Configuration
     ) {
-        (self.book, self.configuration, self.questions, self.logger) = (
-            book, configuration, part.questions, part.logger
+        (self.banTable, self.configuration, self.rpc, self.logger) = (
+            banTable, configuration, part.rpc, part.logger
         )
-        self.keepers = (
-            TableReplicator(book.clients, name: "bans", part), TableReplicator(book.networks, name: "banned-networks", part)
+        self.replicators = (
+            TableReplicator(banTable.clients, name: "bans", part), TableReplicator(banTable.networks, name: "banned-networks", part)
         )
-        self.lists = BanListRefresher(book, client: client, logger: part.logger)
-        part.questions.answer(Self.topic) { (message: Message) in
-            book.receive(message.offenses, now: WallClock.milliseconds)
+        self.lists = BanListRefresher(banTable, client: client, logger: part.logger)
+        part.rpc.handle(Self.topic) { (message: Message) in
+            banTable.receive(message.offenses, now: WallClock.milliseconds)
             return NoContent()
         }
     }
@@ -51,37 +51,37 @@ final class BanService: Service {
 
     /// Loads persisted bans and file-based lists before the node accepts requests.
     func restore() async {
-        await self.keepers.clients.restore()
-        await self.keepers.networks.restore()
+        await self.replicators.clients.restore()
+        await self.replicators.networks.restore()
         for case .file(let path) in self.sources { await self.lists.refresh(.file(path)) }
     }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
-                group.addTask { await self.keepers.clients.run { await self.sendOffenses() } }
-                group.addTask { await self.keepers.networks.run() }
+                group.addTask { await self.replicators.clients.run { await self.sendOffenses() } }
+                group.addTask { await self.replicators.networks.run() }
                 var rounds = 0
                 repeat {
                     // A slow server must not delay the other lists.
                     for source in self.sources { group.addTask { await self.lists.refresh(source) } }
                     self.logNewBans()
                     rounds += 1
-                    if rounds.isMultiple(of: 30) { self.book.sweep(keeping: self.sources, now: WallClock.milliseconds) }
+                    if rounds.isMultiple(of: 30) { self.banTable.sweep(keeping: self.sources, now: WallClock.milliseconds) }
                 } while (try? await Task.sleep(for: .seconds(2))) != nil
             }
         }
     }
 
     private func sendOffenses() async {
-        let message = Message(offenses: self.book.takeUntoldOffenses())
+        let message = Message(offenses: self.banTable.takeUnreportedOffenses())
         guard !message.offenses.isEmpty else { return }
-        _ = await self.questions.ask(Self.topic, message, for: NoContent.self)
+        _ = await self.rpc.call(Self.topic, message, for: NoContent.self)
     }
 
     /// Logs new bans at `info`, because the dashboard shows higher levels to every viewer.
     private func logNewBans() {
-        for ban in self.book.takeNewBans().map({ BanReport($0) }) {
+        for ban in self.banTable.takeNewBans().map({ BanReport($0) }) {
             let seconds = Int(ban.until - ban.since)
             self.logger.info(
                 "client banned",
@@ -99,8 +99,8 @@ final class BanService: Service {
 
     private func withRecords(_ body: ([SharedTableRecord]) -> Void) {
         let now = WallClock.milliseconds
-        for table in [self.book.clients, self.book.networks] {
-            table.withParts { body($0.filter { $0.entry.end > now }) }
+        for table in [self.banTable.clients, self.banTable.networks] {
+            table.forEachBatch { body($0.filter { $0.entry.end > now }) }
         }
     }
 }
@@ -123,58 +123,58 @@ extension BanService: BanAdmin {
         }
         guard let subject = BanSubject(client) else { return nil }
         let now = WallClock.milliseconds
-        var record = self.book.entry(of: subject, now: now).map { SharedTableRecord(subject.key, $0) }
+        var record = self.banTable.entry(of: subject, now: now).map { SharedTableRecord(subject.key, $0) }
         if case .network(let network) = subject {
             let address = IPAddress(client) ?? network.address
-            record = record ?? self.book.record(for: address, now: now)
-            report.lists = self.lists.report(self.sources.filter { self.book.list($0).contains(address) })
+            record = record ?? self.banTable.record(for: address, now: now)
+            report.lists = self.lists.report(self.sources.filter { self.banTable.list($0).contains(address) })
         }
         report.bans = record.map { [BanReport($0)] } ?? []
         report.count = report.bans.count
         return report
     }
 
-    func carryOut(_ order: BanRequest) async -> CommandOutcome {
-        guard let subject = BanSubject(order.client) else {
-            return .missing("\(order.client.prefix(64)) is not an address, a network or a key listed by apus bans")
+    func execute(_ request: BanRequest) async -> CommandOutcome {
+        guard let subject = BanSubject(request.client) else {
+            return .notFound("\(request.client.prefix(64)) is not an address, a network or a key listed by apus bans")
         }
         let now = WallClock.milliseconds
-        if order.duration == nil, self.book.table(of: subject)[subject.key] == nil {
-            return .missing("\(subject.text) is not banned directly; apus bans \(subject.text) shows matching bans")
+        if request.duration == nil, self.banTable.table(of: subject)[subject.key] == nil {
+            return .notFound("\(subject.text) is not banned directly; apus bans \(subject.text) shows matching bans")
         }
-        if order.duration != nil, let obstacle = self.obstacle(to: subject, order) { return .conflict(obstacle) }
-        let end = now + (order.duration?.nanoseconds ?? 0) / 1_000_000
-        let reason = order.reason.isEmpty ? "by an operator" : TextSanitizer.of(order.reason, bytesMax: 200)
-        let record = self.book.set(subject, until: end, limit: order.limit ?? 0, reason: reason, now: now)
-        let keeper = self.book.table(of: subject) === self.book.clients ? self.keepers.clients : self.keepers.networks
+        if request.duration != nil, let obstacle = self.rejectionReason(to: subject, request) { return .conflict(obstacle) }
+        let end = now + (request.duration?.nanoseconds ?? 0) / 1_000_000
+        let reason = request.reason.isEmpty ? "by an operator" : TextSanitizer.sanitize(request.reason, maxBytes: 200)
+        let record = self.banTable.set(subject, until: end, limit: request.limit ?? 0, reason: reason, now: now)
+        let replicator = self.banTable.table(of: subject) === self.banTable.clients ? self.replicators.clients : self.replicators.networks
         self.logger.info(
-            order.duration == nil ? "ban removed" : "client banned",
+            request.duration == nil ? "ban removed" : "client banned",
             metadata: ["client": "\(subject.text)", "reason": "\(reason)"]
         )
-        await keeper.send(record.map { [$0] } ?? [])
-        return await keeper.write().map { .notKept($0) } ?? .done
+        await replicator.send(record.map { [$0] } ?? [])
+        return await replicator.write().map { .notPersisted($0) } ?? .done
     }
 
     /// Returns the reason a client may not be banned, if any.
-    private func obstacle(to subject: BanSubject, _ order: BanRequest) -> String? {
+    private func rejectionReason(to subject: BanSubject, _ request: BanRequest) -> String? {
         guard case .network(let network) = subject else {
-            return order.limit == nil ? nil : "a key can be banned but not rate-limited"
+            return request.limit == nil ? nil : "a key can be banned but not rate-limited"
         }
-        if let own = order.own.compactMap({ IPAddress($0) }).first(where: network.contains) {
+        if let own = request.operatorAddresses.compactMap({ IPAddress($0) }).first(where: network.contains) {
             return "\(subject.text) would lock out \(own.text), which sent this command"
         }
         guard network.prefix >= (network.address.isIPv4 ? 104 : 16) else {
             return "\(subject.text) is too large; the shortest allowed prefix is /8 for IPv4 and /16 for IPv6"
         }
         let configuration = self.configuration()
-        let spared = [
-            ("is in a ban's except list", configuration.neverBanned),
+        let exempt = [
+            ("is in a ban's except list", configuration.banExemptions),
             (
                 "is a trusted proxy of a listener",
                 configuration.listeners.flatMap { $0.trustedProxies + $0.acceptProxy }
             ),
         ]
-        for (why, ranges) in spared
+        for (why, ranges) in exempt
         where AddressSet(ranges).networks.contains(where: {
             $0.prefix <= network.prefix && $0.contains(network.address)
         }) {
@@ -187,8 +187,8 @@ extension BanService: BanAdmin {
 extension BanReport {
     fileprivate init(_ record: SharedTableRecord) {
         self.init()
-        let facts = BanInfo(record.entry)
-        (self.client, self.reason, self.origin) = (BanSubject(record.key).text, facts.reason, facts.origin)
+        let info = BanInfo(record.entry)
+        (self.client, self.reason, self.origin) = (BanSubject(record.key).text, info.reason, info.origin)
         self.limit = record.entry.number == 0 ? nil : Int(record.entry.number)
         (self.since, self.until) = (Double(record.entry.time) / 1_000, Double(record.entry.end) / 1_000)
     }

@@ -25,20 +25,20 @@ final class OverrideCleanupService: Service {
     func use(_ cluster: ClusterService) { self.cluster.withLock { $0 = cluster } }
 
     /// Records a load report from another member.
-    func heard(_ report: LoadReport, at now: Duration) { self.state.withLock { $0.heard(report.counts, at: now) } }
+    func observe(_ report: LoadReport, at now: Duration) { self.state.withLock { $0.observe(report.counts, at: now) } }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.interval)) != nil { await self.review() }
+            while (try? await Task.sleep(for: Self.interval)) != nil { await self.removeStaleOverrides() }
         }
     }
 
-    private func review() async {
+    private func removeStaleOverrides() async {
         guard let cluster = self.cluster.withLock({ $0 }) else { return }
-        let gone = self.gone(of: await cluster.decisions())
+        let gone = self.missingBackends(of: await cluster.overrides())
         let now = Duration.nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds))
-        for subject in self.state.withLock({ $0.review(gone, at: now) }) {
-            guard await cluster.decide(subject, value: nil) else { continue }
+        for subject in self.state.withLock({ $0.update(gone, at: now) }) {
+            guard await cluster.setOverride(subject, value: nil) else { continue }
             self.logger.notice(
                 "override removed: the backend is no longer discovered",
                 metadata: ["pool": "\(subject.pool)", "backend": "\(subject.backend)"]
@@ -47,13 +47,13 @@ final class OverrideCleanupService: Service {
     }
 
     /// Returns the overrides that end with their backend and whose backend this node no longer discovers.
-    private func gone(of decisions: [BackendOverride]) -> [BackendOverride.Subject: BackendKey] {
+    private func missingBackends(of overrides: [BackendOverride]) -> [BackendOverride.Subject: BackendKey] {
         // Backends added by operators never come from discovery.
-        let ending = decisions.filter { !$0.isKept && ($0.kind == .override || $0.value == BackendOverride.removed) }
+        let ending = overrides.filter { !$0.isPermanent && ($0.kind == .override || $0.value == BackendOverride.removed) }
         var gone: [BackendOverride.Subject: BackendKey] = [:]
-        for (pool, decisions) in Dictionary(grouping: ending, by: \.subject.pool) {
-            let left = self.discovery.leftOut(Set(decisions.map(\.subject.backend)), of: pool)
-            for subject in decisions.map(\.subject) where left.contains(subject.backend) {
+        for (pool, overrides) in Dictionary(grouping: ending, by: \.subject.pool) {
+            let left = self.discovery.unlisted(Set(overrides.map(\.subject.backend)), of: pool)
+            for subject in overrides.map(\.subject) where left.contains(subject.backend) {
                 gone[subject] = ClusterKeys.backend(subject.backend, of: pool)
             }
         }

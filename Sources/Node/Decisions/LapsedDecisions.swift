@@ -6,13 +6,13 @@ import Gossip
 /// release list all their backends in their load reports.
 struct StaleOverrideTracker {
     /// How long a backend must have been gone.
-    static let patience = Duration.seconds(20)
+    static let gracePeriod = Duration.seconds(20)
 
     private struct Absence {
         /// The time at which the backend disappeared from this node's discovery.
         var since: Duration
         /// The time at which another member last reported the backend.
-        var named: Duration?
+        var lastReported: Duration?
     }
 
     private var absences: [BackendOverride.Subject: Absence] = [:]
@@ -22,23 +22,23 @@ struct StaleOverrideTracker {
     var isWatching: Bool { !keys.isEmpty }
 
     /// Records the backends in another member's load report.
-    mutating func heard(_ counts: [LoadReport.BackendCount], at now: Duration) {
+    mutating func observe(_ counts: [LoadReport.BackendCount], at now: Duration) {
         guard isWatching else { return }
         for count in counts {
-            for subject in keys[count.key] ?? [] { absences[subject]?.named = now }
+            for subject in keys[count.key] ?? [] { absences[subject]?.lastReported = now }
         }
     }
 
     /// Updates the set of locally missing backends, each with its key in load reports.
     ///
     /// - Returns: The subjects of the overrides that are now stale.
-    mutating func review(_ gone: [BackendOverride.Subject: BackendKey], at now: Duration) -> [BackendOverride.Subject] {
+    mutating func update(_ gone: [BackendOverride.Subject: BackendKey], at now: Duration) -> [BackendOverride.Subject] {
         absences = gone.reduce(into: [:]) { $0[$1.key] = absences[$1.key] ?? Absence(since: now) }
         keys = gone.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
         return absences.filter { _, absence in
             // A member keeps reporting a removed backend for a while.
-            let isNamed = absence.named.map { now - $0 < Self.patience - LoadReport.farewellTime } ?? false
-            return !isNamed && now - absence.since >= Self.patience
+            let isReported = absence.lastReported.map { now - $0 < Self.gracePeriod - LoadReport.removedBackendReportTime } ?? false
+            return !isReported && now - absence.since >= Self.gracePeriod
         }.keys.sorted()
     }
 }

@@ -34,7 +34,7 @@ final class StatisticsSampler: Service {
         /// The time until which a client counts as watching.
         var watchedUntil = Duration.zero
         /// The sample in progress, which concurrent callers share.
-        var look: Task<Void, Never>?
+        var sampleTask: Task<Void, Never>?
         /// The duration of the last sample.
         var cost = Duration.zero
     }
@@ -42,7 +42,7 @@ final class StatisticsSampler: Service {
     private let proxy: ProxyServer
     private let state = NIOLockedValueBox(State())
     /// The errors of configuration sources other than the main file.
-    let faults = NIOLockedValueBox<[OriginDiagnostic]>([])
+    let sourceErrors = NIOLockedValueBox<[OriginDiagnostic]>([])
     /// The latest reports from other members.
     let replies = MemberStatisticsCache()
 
@@ -60,11 +60,11 @@ final class StatisticsSampler: Service {
             while !Task.isCancelled {
                 let rest = Self.step - WallClock.milliseconds % Self.step
                 guard (try? await Task.sleep(for: .milliseconds(Int64(rest)))) != nil else { return }
-                await self.look()
+                await self.sample()
                 let number = TrafficHistory.lastStep(at: WallClock.milliseconds)
                 self.state.withLockedValue { state in
                     guard let last = state.readings.last else { return }
-                    state.history.add(state.readings.present, of: last.subjects, step: number)
+                    state.history.add(state.readings.currentRates, of: last.subjects, step: number)
                 }
             }
         }
@@ -74,40 +74,40 @@ final class StatisticsSampler: Service {
 
     /// Returns this node's report, which is at most a second old if it has few backends.
     func report() async -> NodeReport {
-        if self.noteWatcher() { await self.look() }
+        if self.markWatched() { await self.sample() }
         // That sample may have started before the client began watching.
-        if self.state.withLockedValue({ $0.report == nil }) { await self.look() }
-        return self.present
+        if self.state.withLockedValue({ $0.report == nil }) { await self.sample() }
+        return self.currentReport
     }
 
     /// Returns this node's traffic history of the last 15 minutes.
     ///
     /// `shift` offsets the steps to match the requester's clock.
-    func courses(of backend: TrafficSubject?, after step: UInt64, shift: Int64 = 0) -> TimeSeriesSet {
-        self.state.withLockedValue { $0.history }.courses(of: backend, after: step, shift: shift)
+    func timeSeries(of backend: TrafficSubject?, after step: UInt64, shift: Int64 = 0) -> TimeSeriesSet {
+        self.state.withLockedValue { $0.history }.timeSeries(of: backend, after: step, shift: shift)
     }
 
     /// Handles another member's statistics query, or returns nil if it is malformed.
     ///
     /// The cluster's event loop cannot wait for a sample, so the member gets the latest statistics now and fresher ones
     /// on its next query.
-    func answer(_ question: [UInt8]) -> [UInt8]? {
-        guard let question = Packer.value(StatisticsQuery.self, in: question) else { return nil }
-        switch question.content {
-        case .numbers:
-            if self.noteWatcher() { Task { await self.look() } }
-            return Packer.bytes(self.present)
-        case .courses:
-            let backend = question.backend.map { TrafficSubject(.backend, question.pool ?? "", $0) }
-            let shift = question.stepsAhead(of: WallClock.milliseconds)
-            return Packer.bytes(self.courses(of: backend, after: question.after, shift: shift))
+    func handleQuery(_ query: [UInt8]) -> [UInt8]? {
+        guard let query = Packer.value(StatisticsQuery.self, in: query) else { return nil }
+        switch query.content {
+        case .report:
+            if self.markWatched() { Task { await self.sample() } }
+            return Packer.bytes(self.currentReport)
+        case .timeSeries:
+            let backend = query.backend.map { TrafficSubject(.backend, query.pool ?? "", $0) }
+            let shift = query.stepsAhead(of: WallClock.milliseconds)
+            return Packer.bytes(self.timeSeries(of: backend, after: query.after, shift: shift))
         case nil:
             return nil
         }
     }
 
     /// Records that a client is watching, and returns whether a new sample is needed.
-    private func noteWatcher() -> Bool {
+    private func markWatched() -> Bool {
         self.state.withLockedValue { state in
             state.watchedUntil = Self.now + Self.watchTime
             guard state.report != nil, let last = state.readings.last else { return true }
@@ -115,10 +115,10 @@ final class StatisticsSampler: Service {
         }
     }
 
-    private var present: NodeReport {
+    private var currentReport: NodeReport {
         let (whole, packed, readings) = self.state.withLockedValue { ($0.report, $0.packed, $0.readings) }
         var report = whole ?? Self.unpack(packed, withRatesOf: readings)
-        report.faults = self.faults.withLockedValue { $0 }
+        report.originErrors = self.sourceErrors.withLockedValue { $0 }
         report.messages = NodeLog.shared.recent.all.map { message in
             LoggedMessage(time: message.time, level: message.level.rawValue, text: message.text)
         }
@@ -131,26 +131,26 @@ final class StatisticsSampler: Service {
     }
 
     private static func unpack(_ packed: [[UInt8]], withRatesOf readings: TrafficRateMeter) -> NodeReport {
-        let pieces = packed.compactMap { Packer.value(NodeReport.self, in: $0) }
-        var report = pieces.last ?? NodeReport()
-        report.pools = pieces.flatMap(\.pools)
-        readings.putRates(into: &report)
+        let chunks = packed.compactMap { Packer.value(NodeReport.self, in: $0) }
+        var report = chunks.last ?? NodeReport()
+        report.pools = chunks.flatMap(\.pools)
+        readings.applyRates(into: &report)
         return report
     }
 
     /// Samples the data plane's counters.
     ///
     /// Concurrent callers share one sample.
-    private func look() async {
-        let look = self.state.withLockedValue { state in
-            let look = state.look ?? Task { await self.lookAlone() }
-            state.look = look
-            return look
+    private func sample() async {
+        let sampleTask = self.state.withLockedValue { state in
+            let sampleTask = state.sampleTask ?? Task { await self.takeSample() }
+            state.sampleTask = sampleTask
+            return sampleTask
         }
-        await look.value
+        await sampleTask.value
     }
 
-    private func lookAlone() async {
+    private func takeSample() async {
         let start = Self.now
         let isWatched = self.state.withLockedValue { start < $0.watchedUntil }
         var (counted, pools, packed) = (CounterSampleBuilder(), [PoolReport](), [[UInt8]]())
@@ -163,9 +163,9 @@ final class StatisticsSampler: Service {
         if isWatched { swap(&report.pools, &pools) } else { packed.append(Self.pack(report)) }
         self.state.withLockedValue { state in
             state.readings.add(counted, at: time)
-            if isWatched { state.readings.putRates(into: &report) }
+            if isWatched { state.readings.applyRates(into: &report) }
             (state.report, state.packed) = (isWatched ? report : nil, packed)
-            state.look = nil
+            state.sampleTask = nil
             state.cost = Self.now - start
         }
     }

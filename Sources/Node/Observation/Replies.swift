@@ -7,9 +7,9 @@ final class MemberStatisticsCache: Sendable {
     /// The members' reports, and which members did not send any.
     struct Round: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
-        var silent: [String] = []
+        var unresponsive: [String] = []
         /// Members whose release is too old to report statistics.
-        var older: [String] = []
+        var outdated: [String] = []
     }
 
     private static let ageMax = Duration.milliseconds(800)
@@ -21,7 +21,7 @@ final class MemberStatisticsCache: Sendable {
         let now = StatisticsSampler.now
         let round = self.last.withLockedValue { last in
             if let last, now - last.time < Self.ageMax { return last.round }
-            let round = Task { await Self.ask(nil, by: cluster) }
+            let round = Task { await Self.fetch(nil, by: cluster) }
             last = (now, round)
             return round
         }
@@ -29,19 +29,19 @@ final class MemberStatisticsCache: Sendable {
     }
 
     /// Queries the named members, or all if `names` is nil.
-    static func ask(_ names: Set<String>?, by cluster: ClusterService) async -> Round {
-        let question = Packer.bytes(StatisticsQuery(.numbers))
+    static func fetch(_ names: Set<String>?, by cluster: ClusterService) async -> Round {
+        let query = Packer.bytes(StatisticsQuery(.report))
         var round = Round()
-        for reply in await cluster.inquire(question, of: names) {
+        for reply in await cluster.queryPeers(query, of: names) {
             switch reply.outcome {
-            case .answered(let bytes):
+            case .responded(let bytes):
                 if let report = Packer.value(NodeReport.self, in: bytes) {
                     round.reports.append((reply.member, report))
                 } else {
-                    round.silent.append(reply.member)
+                    round.unresponsive.append(reply.member)
                 }
-            case .silent: round.silent.append(reply.member)
-            case .older: round.older.append(reply.member)
+            case .noResponse: round.unresponsive.append(reply.member)
+            case .unsupported: round.outdated.append(reply.member)
             }
         }
         return round

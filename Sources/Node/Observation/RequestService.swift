@@ -11,20 +11,20 @@ final class RequestInspectionService: Service {
     /// The interval for collecting counts from the event loops.
     private static let interval = Duration.seconds(2)
     /// A watch ends if it is not polled for this long.
-    private static let watchTime = Duration.seconds(5)
+    private static let watchTimeout = Duration.seconds(5)
     private static let watchesMax = 32
     /// The maximum number of entries per list and minute sent to another member.
-    private static let toldMax = 100
+    private static let sharedEntriesMax = 100
 
     private let proxy: ProxyServer
-    private let questions: MemberRPC
+    private let rpc: MemberRPC
     private let minutes = NIOLockedValueBox(TopTrafficHistory())
     private let watches = NIOLockedValueBox<[RequestFilter: (watch: RequestWatch, asked: ContinuousClock.Instant)]>([:])
 
-    init(of proxy: ProxyServer, questions: MemberRPC) {
-        (self.proxy, self.questions) = (proxy, questions)
-        questions.answer(Self.topics.requests) { (filter: RequestFilter) in self.own(filter) }
-        questions.answer(Self.topics.top) { (_: NoContent) in self.minutes.withLockedValue { $0 }.keeping(Self.toldMax)
+    init(of proxy: ProxyServer, rpc: MemberRPC) {
+        (self.proxy, self.rpc) = (proxy, rpc)
+        rpc.handle(Self.topics.requests) { (filter: RequestFilter) in self.localSample(filter) }
+        rpc.handle(Self.topics.top) { (_: NoContent) in self.minutes.withLockedValue { $0 }.trimmed(Self.sharedEntriesMax)
         }
     }
 
@@ -33,8 +33,8 @@ final class RequestInspectionService: Service {
             while (try? await Task.sleep(for: Self.interval)) != nil {
                 await self.readCounts()
                 self.watches.withLockedValue { watches in
-                    let left = watches.filter { .now - $0.value.asked < Self.watchTime }
-                    if left.count < watches.count { self.proxy.use(left.values.map(\.watch)) }
+                    let left = watches.filter { .now - $0.value.asked < Self.watchTimeout }
+                    if left.count < watches.count { self.proxy.setRequestWatches(left.values.map(\.watch)) }
                     watches = left
                 }
             }
@@ -47,39 +47,39 @@ final class RequestInspectionService: Service {
     }
 
     /// Returns this node's requests for a watch, starting the watch on the first poll.
-    private func own(_ filter: RequestFilter) -> RequestSample {
+    private func localSample(_ filter: RequestFilter) -> RequestSample {
         let watch = self.watches.withLockedValue { watches -> RequestWatch? in
             let known = watches[filter]?.watch
             guard known != nil || watches.count < Self.watchesMax else { return nil }
             let watch = known ?? RequestWatch(filter)
             watches[filter] = (watch, .now)
-            if known == nil { self.proxy.use(watches.values.map(\.watch)) }
+            if known == nil { self.proxy.setRequestWatches(watches.values.map(\.watch)) }
             return watch
         }
         var sample = watch?.take() ?? RequestSample()
-        sample.isRefused = watch == nil
+        sample.isRejected = watch == nil
         return sample
     }
 }
 
 extension RequestInspectionService: RequestInspector {
     func requests(_ filter: RequestFilter) async -> RequestSample {
-        let own = self.own(filter)
-        guard !own.isRefused else { return own }
-        var samples = await self.questions.ask(Self.topics.requests, filter, for: RequestSample.self).filter {
-            !$0.value.isRefused
+        let local = self.localSample(filter)
+        guard !local.isRejected else { return local }
+        var samples = await self.rpc.call(Self.topics.requests, filter, for: RequestSample.self).filter {
+            !$0.value.isRejected
         }
-        samples[self.questions.ownName] = own
+        samples[self.rpc.localName] = local
         var random = SystemRandomNumberGenerator()
         var all = RequestSample(of: samples, using: &random)
-        all.missing = self.questions.missing(among: samples.keys)
+        all.missing = self.rpc.missing(among: samples.keys)
         return all
     }
 
     func top(most: Int) async -> TopReport {
         await self.readCounts()
-        let others = await self.questions.ask(Self.topics.top, NoContent(), for: TopTrafficHistory.self)
+        let others = await self.rpc.call(Self.topics.top, NoContent(), for: TopTrafficHistory.self)
         let all = others.values.reduce(into: self.minutes.withLockedValue { $0 }) { $0.add($1) }
-        return TopReport(all, missing: self.questions.missing(among: others.keys), most: most)
+        return TopReport(all, missing: self.rpc.missing(among: others.keys), most: most)
     }
 }

@@ -7,39 +7,39 @@ extension NodeCondition {
     private static let failures = Set(
         LocalResponseReason.allCases.filter { $0.status >= 500 || $0.isBackendFailure }.map { "\($0.name)" }
     )
-    private static let refusals = Set(
+    private static let rejections = Set(
         LocalResponseReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
     )
 
     /// Derives the condition from the data plane's counters since startup.
-    init(_ report: NodeReport, isWell: Bool) {
+    init(_ report: NodeReport, isHealthy: Bool) {
         self.init()
-        self.isWell = isWell
+        self.isHealthy = isHealthy
         for pool in report.pools {
             self.backendsDown += pool.backends.count { $0.state == .down }
-            var own = Self.outcomes(byStatus: pool.responses)
+            var counted = Self.outcomes(byStatus: pool.responses)
             let reasons = pool.reasons.filter { Self.failures.contains($0.key) }
             // Aborted responses and layer 4 connections have a failure reason but no 5xx status.
-            own.failures = max(own.failures, reasons.values.reduce(0, +))
-            own.reasons.merge(reasons, uniquingKeysWith: +)
+            counted.failures = max(counted.failures, reasons.values.reduce(0, +))
+            counted.reasons.merge(reasons, uniquingKeysWith: +)
             for (bound, count) in zip(pool.duration.bounds + [.infinity], pool.duration.counts) {
-                own.durations[
+                counted.durations[
                     TrafficStats.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() } ?? TrafficStats.bounds.count
                 ] += count
             }
-            self.outcomes = self.outcomes + own
+            self.outcomes = self.outcomes + counted
         }
         for listener in report.listeners {
-            var own = Self.outcomes(byStatus: listener.answers)
+            var counted = Self.outcomes(byStatus: listener.localResponses)
             let failed = listener.reasons.filter { Self.failures.contains($0.key) }
-            let refused = listener.reasons.filter { Self.refusals.contains($0.key) }
+            let refused = listener.reasons.filter { Self.rejections.contains($0.key) }
             let counts = [failed, refused, listener.handshakeFailures].map { $0.values.reduce(0, +) }
-            own.failures += counts[0]
-            own.refusals += counts[1] + counts[2]
-            own.requests += listener.kind == "http" ? counts.reduce(0, +) : listener.accepted
-            own.reasons.merge(failed.merging(refused, uniquingKeysWith: +), uniquingKeysWith: +)
-            own.reasons["handshake"] = counts[2]
-            self.outcomes = self.outcomes + own
+            counted.failures += counts[0]
+            counted.rejections += counts[1] + counts[2]
+            counted.requests += listener.kind == "http" ? counts.reduce(0, +) : listener.accepted
+            counted.reasons.merge(failed.merging(refused, uniquingKeysWith: +), uniquingKeysWith: +)
+            counted.reasons["handshake"] = counts[2]
+            self.outcomes = self.outcomes + counted
         }
     }
 
@@ -48,7 +48,7 @@ extension NodeCondition {
         for (status, count) in counts {
             outcomes.requests += count
             if status.hasPrefix("5") { outcomes.failures += count }
-            if status.hasPrefix("4") { outcomes.refusals += count }
+            if status.hasPrefix("4") { outcomes.rejections += count }
             if status >= "4" { outcomes.reasons["status \(status)"] = count }
         }
         return outcomes

@@ -11,9 +11,9 @@ import Rollouts
 /// Carries out rollouts on this node: validates revisions, serves the one assigned to its host, and reports its status.
 final class RolloutAgent: Sendable {
     /// The sampling interval between rollouts, and the number of samples kept as the baseline.
-    private static let usual = (interval: Duration.seconds(5), count: 60)
+    private static let baseline = (interval: Duration.seconds(5), count: 60)
     /// The delay before retrying a revision that failed to apply.
-    private static let retryTime = Duration.seconds(10)
+    private static let retryDelay = Duration.seconds(10)
 
     /// State used only by the ``run(_:)`` task.
     private struct WorkerState {
@@ -25,45 +25,45 @@ final class RolloutAgent: Sendable {
     }
 
     let name: String
-    let shelf: BundleCache
+    let bundles: BundleCache
     private let store: RolloutStore?
     private let parts: NodeComponents
-    private let questions: MemberRPC
+    private let rpc: MemberRPC
     private let instance: Int
     private let logger: Logger
     private let state: NIOLockedValueBox<(standing: RolloutNodeStatus, counts: [NodeCondition], isCaughtUp: Bool)>
-    private let news = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+    private let wakeups = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
     init(_ part: Node.ClusterContext, _ parts: NodeComponents) {
-        (self.parts, self.questions, self.instance, self.logger) = (
-            parts, part.questions, part.instance ?? 1, part.logger
+        (self.parts, self.rpc, self.instance, self.logger) = (
+            parts, part.rpc, part.instance ?? 1, part.logger
         )
         self.store = parts.configuration == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
-        self.shelf = BundleCache(store: self.store, questions: part.questions)
-        let facts = Node.facts(part)
-        var standing = RolloutNodeStatus()
-        (standing.host, standing.zone, standing.life) = (facts.host, facts.zone, .random(in: 1 ... .max))
-        (standing.takesPart, standing.serves) = (
-            self.store != nil, parts.configuration?.choice.withLockedValue { $0.edition }
+        self.bundles = BundleCache(store: self.store, rpc: part.rpc)
+        let info = Node.facts(part)
+        var status = RolloutNodeStatus()
+        (status.host, status.zone, status.processNonce) = (info.host, info.zone, .random(in: 1 ... .max))
+        (status.isParticipating, status.servedRevision) = (
+            self.store != nil, parts.configuration?.selection.withLockedValue { $0.revision }
         )
-        (self.name, self.state) = (facts.host, NIOLockedValueBox((standing, [], false)))
+        (self.name, self.state) = (info.host, NIOLockedValueBox((status, [], false)))
         if self.store != nil { parts.readiness.sharedConfiguration(isServed: false, "syncing with the cluster") }
     }
 
-    var takesPart: Bool { self.store != nil }
+    var isParticipating: Bool { self.store != nil }
 
-    var standing: RolloutNodeStatus {
-        var standing = self.state.withLockedValue { $0.standing }
-        guard self.takesPart else { return standing }
-        (standing.isReady, standing.listens) = (
+    var status: RolloutNodeStatus {
+        var status = self.state.withLockedValue { $0.standing }
+        guard self.isParticipating else { return status }
+        (status.isReady, status.hasListeners) = (
             self.parts.readiness.report.ready, !self.parts.reload.file.listeners.isEmpty
         )
-        return standing
+        return status
     }
 
-    func wake() { self.news.continuation.yield() }
+    func wake() { self.wakeups.continuation.yield() }
 
-    func untilJoined() async { await self.parts.readiness.untilStartToldOrEnding() }
+    func untilJoined() async { await self.parts.readiness.untilStartupNotifiedOrShutdown() }
 
     /// Records that the rollout history was synced from the members, or that none responds.
     func caughtUp() {
@@ -77,19 +77,19 @@ final class RolloutAgent: Sendable {
     func run(_ machine: @escaping @Sendable () -> RolloutStateMachine) async {
         await withDiscardingTaskGroup { group in
             group.addTask {
-                var work = WorkerState(written: self.parts.configuration?.book)
-                for await _ in self.news.stream where self.takesPart && !self.parts.readiness.isEnding {
-                    await self.follow(machine, &work)
+                var work = WorkerState(written: self.parts.configuration?.history)
+                for await _ in self.wakeups.stream where self.isParticipating && !self.parts.readiness.isShuttingDown {
+                    await self.reconcile(machine, &work)
                 }
             }
-            var counted = ContinuousClock.now - Self.usual.interval
-            while (try? await Task.sleep(for: self.takesPart ? .milliseconds(250) : Self.usual.interval)) != nil {
-                let running = machine().book.current.flatMap { $0.state == .running ? $0 : nil }
-                let isDue = .now - counted >= Self.usual.interval
-                if self.takesPart, isDue || running != nil { await self.count(isUsual: running == nil) }
+            var counted = ContinuousClock.now - Self.baseline.interval
+            while (try? await Task.sleep(for: self.isParticipating ? .milliseconds(250) : Self.baseline.interval)) != nil {
+                let running = machine().history.current.flatMap { $0.state == .running ? $0 : nil }
+                let isDue = .now - counted >= Self.baseline.interval
+                if self.isParticipating, isDue || running != nil { await self.sampleCounters(isBaseline: running == nil) }
                 guard isDue else { continue }
                 counted = .now
-                self.shelf.sweep(keeping: Set([running?.edition.hash].compactMap(\.self)))
+                self.bundles.sweep(keeping: Set([running?.revision.hash].compactMap(\.self)))
                 self.wake()
             }
         }
@@ -98,76 +98,76 @@ final class RolloutAgent: Sendable {
     /// Samples the data plane's counters.
     ///
     /// `isBaseline` is true while no rollout is running.
-    private func count(isUsual: Bool) async {
+    private func sampleCounters(isBaseline: Bool) async {
         let readiness = self.parts.readiness
-        guard !readiness.isEnding else { return }
-        let now = NodeCondition(await self.parts.proxy.report(), isWell: readiness.report.ready || readiness.isDraining)
+        guard !readiness.isShuttingDown else { return }
+        let now = NodeCondition(await self.parts.proxy.report(), isHealthy: readiness.report.ready || readiness.isDraining)
         self.state.withLockedValue { state in
-            state.standing.now = now
-            guard isUsual else { return }
-            state.counts = state.counts.suffix(Self.usual.count - 1) + [now]
-            state.standing.before = now
-            state.standing.before.outcomes = now.outcomes - state.counts[0].outcomes
+            state.standing.current = now
+            guard isBaseline else { return }
+            state.counts = state.counts.suffix(Self.baseline.count - 1) + [now]
+            state.standing.baseline = now
+            state.standing.baseline.outcomes = now.outcomes - state.counts[0].outcomes
         }
     }
 
     // MARK: Reconciliation
 
-    private func follow(_ machine: () -> RolloutStateMachine, _ work: inout WorkerState) async {
+    private func reconcile(_ machine: () -> RolloutStateMachine, _ work: inout WorkerState) async {
         let (known, present) = (machine(), self.state.withLockedValue { $0 })
-        if known.book != work.written, let store = self.store {
+        if known.history != work.written, let store = self.store {
             let written: Void? = try? await NIOThreadPool.singleton.runIfActive {
-                try store.write(known.book, serving: present.standing.serves)
+                try store.write(known.history, serving: present.standing.servedRevision)
             }
-            if written != nil { work.written = known.book }
+            if written != nil { work.written = known.history }
         }
-        let isResting = work.failed.map { $0.edition == known.wanted && .now - $0.time < Self.retryTime } ?? false
-        if known.wanted != present.standing.serves, !isResting {
-            let errors = await self.serve(known.wanted, of: known.book.current, &work)
-            work.failed = errors.isEmpty ? nil : (known.wanted, .now)
+        let isBackingOff = work.failed.map { $0.edition == known.desiredRevision && .now - $0.time < Self.retryDelay } ?? false
+        if known.desiredRevision != present.standing.servedRevision, !isBackingOff {
+            let errors = await self.serve(known.desiredRevision, of: known.history.current, &work)
+            work.failed = errors.isEmpty ? nil : (known.desiredRevision, .now)
             self.state.withLockedValue { state in
                 state.standing.errors = Self.shortened(errors)
-                if let running = known.running, running.edition == known.wanted { state.standing.checked = running.id }
+                if let running = known.running, running.revision == known.desiredRevision { state.standing.validatedRolloutID = running.id }
             }
         }
-        self.tellReadiness(wanted: machine().wanted)
-        guard let running = machine().running, running.step == 0, self.standing.checked != running.id else { return }
+        self.updateReadiness(wanted: machine().desiredRevision)
+        guard let running = machine().running, running.step == 0, self.status.validatedRolloutID != running.id else { return }
         let errors = await self.check(running, &work)
-        self.state.withLockedValue { ($0.standing.checked, $0.standing.errors) = (running.id, Self.shortened(errors)) }
+        self.state.withLockedValue { ($0.standing.validatedRolloutID, $0.standing.errors) = (running.id, Self.shortened(errors)) }
     }
 
     private static func shortened(_ errors: [String]) -> [String] {
-        errors.prefix(20).map { TextSanitizer.of($0, bytesMax: 600) }
+        errors.prefix(20).map { TextSanitizer.sanitize($0, maxBytes: 600) }
     }
 
-    private func tellReadiness(wanted: Revision?) {
-        let (standing, isCaughtUp) = (self.standing, self.state.withLockedValue { $0.isCaughtUp })
+    private func updateReadiness(wanted: Revision?) {
+        let (status, isCaughtUp) = (self.status, self.state.withLockedValue { $0.isCaughtUp })
         guard isCaughtUp else { return }
         let served =
-            standing.serves.map { "serves revision \($0.number)" }
-            ?? (standing.listens ? "serves its local file" : "waiting for the first rollout")
-        let lack = standing.serves == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
-        self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && standing.listens, served + lack)
+            status.servedRevision.map { "serves revision \($0.number)" }
+            ?? (status.hasListeners ? "serves its local file" : "waiting for the first rollout")
+        let lack = status.servedRevision == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
+        self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && status.hasListeners, served + lack)
     }
 
     /// The members from which this node first tries to fetch a rollout's bundle.
     private func sources(of rollout: Rollout?) -> [String] {
         guard let rollout else { return [] }
-        let (hosts, able, own) = (Set(rollout.hosts), self.questions.others, self.questions.ownName)
-        let takers = self.questions.living.filter { hosts.contains($0.facts.host) }.map(\.identity.name)
+        let (hosts, able, own) = (Set(rollout.hosts), self.rpc.peers, self.rpc.localName)
+        let participants = self.rpc.liveMembers.filter { hosts.contains($0.metadata.host) }.map(\.identity.name)
         let origin = (able + [own]).first { $0 == rollout.origin }
-        return BundleDistributionTree.sources(for: own, origin: origin, takers: takers.filter(able.contains))
+        return BundleDistributionTree.sources(for: own, origin: origin, participants: participants.filter(able.contains))
     }
 
-    private func part(_ edition: Revision, of rollout: Rollout?) async throws(InvalidConfigurationError) -> SharedFragment {
+    private func fragment(_ revision: Revision, of rollout: Rollout?) async throws(InvalidConfigurationError) -> SharedFragment {
         guard let store = self.store,
-            let packed = await self.shelf.find(edition.hash, from: self.sources(of: rollout), patience: .seconds(30))
+            let packed = await self.bundles.find(revision.hash, from: self.sources(of: rollout), timeout: .seconds(30))
         else {
-            throw InvalidConfigurationError(["error: no member provided the files of revision \(edition.number)"])
+            throw InvalidConfigurationError(["error: no member provided the files of revision \(revision.number)"])
         }
         do {
-            let part = try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: edition.hash) }
-            self.shelf.noteStored(edition.hash)
+            let part = try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: revision.hash) }
+            self.bundles.markStored(revision.hash)
             return part
         } catch {
             throw error as? InvalidConfigurationError ?? InvalidConfigurationError(["error: \(error)"])
@@ -175,54 +175,54 @@ final class RolloutAgent: Sendable {
     }
 
     private func check(_ rollout: Rollout, _ work: inout WorkerState) async -> [String] {
-        let siblings = self.questions.living.filter { $0.facts.host == self.name }.map { Int($0.facts.instance) }
+        let siblings = self.rpc.liveMembers.filter { $0.metadata.host == self.name }.map { Int($0.metadata.instance) }
         do throws(InvalidConfigurationError) {
-            let part = try await self.part(rollout.edition, of: rollout)
-            work.checked = (rollout.id, rollout.edition, part)
+            let part = try await self.fragment(rollout.revision, of: rollout)
+            work.checked = (rollout.id, rollout.revision, part)
             let instances = (siblings + [self.instance]).max() ?? 1
             let errors =
                 await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
             // Show the original file names instead of the stored paths.
-            return errors.map { error in part.places.reduce(error) { $0.replacing($1.value, with: $1.key) } }
+            return errors.map { error in part.localPaths.reduce(error) { $0.replacing($1.value, with: $1.key) } }
         } catch {
             return error.lines
         }
     }
 
     /// Switches the node to a revision, and returns the errors if that fails.
-    private func serve(_ edition: Revision?, of rollout: Rollout?, _ work: inout WorkerState) async -> [String] {
+    private func serve(_ revision: Revision?, of rollout: Rollout?, _ work: inout WorkerState) async -> [String] {
         guard let configuration = self.parts.configuration else { return [] }
-        var next = SharedConfiguration.Selection(edition: edition)
+        var next = SharedConfiguration.Selection(revision: revision)
         do throws(InvalidConfigurationError) {
-            if let checked = work.checked.take(), checked.id == rollout?.id, checked.edition == edition {
+            if let checked = work.checked.take(), checked.id == rollout?.id, checked.edition == revision {
                 next.part = checked.part
-            } else if let edition {
-                next.part = try await self.part(edition, of: rollout)
+            } else if let revision {
+                next.part = try await self.fragment(revision, of: rollout)
             }
         } catch {
             return error.lines
         }
-        if work.former?.edition == edition { next.former = work.former?.former }
-        var present = configuration.choice.withLockedValue { $0 }
+        if work.former?.revision == revision { next.former = work.former?.former }
+        var present = configuration.selection.withLockedValue { $0 }
         let file = self.parts.reload.file
-        configuration.choice.withLockedValue { [next] in $0 = next }
+        configuration.selection.withLockedValue { [next] in $0 = next }
         let outcome = await self.parts.reload.run()
         let errors: [String] =
             switch outcome {
             case .applied: []
-            case .refused(let lines), .incomplete(let lines): lines
+            case .rejected(let lines), .incomplete(let lines): lines
             case .unavailable(let reason): ["error: \(reason)"]
             }
         next.former = nil
-        configuration.choice.withLockedValue { [next, present] in $0 = errors.isEmpty ? next : present }
+        configuration.selection.withLockedValue { [next, present] in $0 = errors.isEmpty ? next : present }
         if case .incomplete = outcome { _ = await self.parts.reload.run() }
         guard errors.isEmpty else { return errors }
         present.former = file
         work.former = present
         // Reset the baseline, so traffic under the previous revision does not count for the new one.
-        await self.count(isUsual: false)
-        self.state.withLockedValue { ($0.standing.serves, $0.counts) = (edition, [$0.standing.now]) }
-        self.logger.notice("shared configuration applied", metadata: ["number": "\(edition?.number ?? 0)"])
+        await self.sampleCounters(isBaseline: false)
+        self.state.withLockedValue { ($0.standing.servedRevision, $0.counts) = (revision, [$0.standing.current]) }
+        self.logger.notice("shared configuration applied", metadata: ["number": "\(revision?.number ?? 0)"])
         return []
     }
 }

@@ -8,7 +8,7 @@ import Statistics
 ///
 /// All methods block.
 struct RolloutStore: Sendable {
-    private static let firstLine = Array("apus rollouts 1\n".utf8)
+    private static let magic = Array("apus rollouts 1\n".utf8)
 
     private let path: String
     private let settings: Configuration.Rollouts
@@ -24,22 +24,22 @@ struct RolloutStore: Sendable {
     /// Reads the history, which is empty if the file is missing.
     ///
     /// A corrupt file is moved aside, since other members have a copy.
-    func readBook() -> RolloutHistory {
-        guard let bytes = try? FileContents(path: "\(self.path)/book", sizeMax: 16 << 20, isRegular: true).bytes else {
+    func readHistory() -> RolloutHistory {
+        guard let bytes = try? FileContents(path: "\(self.path)/book", maxSize: 16 << 20, isRegular: true).bytes else {
             return RolloutHistory()
         }
-        let book =
-            bytes.starts(with: Self.firstLine)
-            ? Packer.value(RolloutHistory.self, in: Array(bytes.dropFirst(Self.firstLine.count))) : nil
-        if book == nil { FileOperations.move("\(self.path)/book", to: "\(self.path)/book.damaged") }
-        return book ?? RolloutHistory()
+        let history =
+            bytes.starts(with: Self.magic)
+            ? Packer.value(RolloutHistory.self, in: Array(bytes.dropFirst(Self.magic.count))) : nil
+        if history == nil { FileOperations.move("\(self.path)/book", to: "\(self.path)/book.damaged") }
+        return history ?? RolloutHistory()
     }
 
     /// Writes the history, and deletes bundles that are neither in it nor being served.
-    func write(_ book: RolloutHistory, serving edition: Revision?) throws(InvalidConfigurationError) {
-        try self.write("book", Self.firstLine + Packer.bytes(book))
-        let unpacked = Set([edition, book.current?.edition, book.current?.base].compactMap { $0?.hash })
-        let kept = book.hashes.union(unpacked)
+    func write(_ history: RolloutHistory, serving revision: Revision?) throws(InvalidConfigurationError) {
+        try self.write("book", Self.magic + Packer.bytes(history))
+        let unpacked = Set([revision, history.current?.revision, history.current?.base].compactMap { $0?.hash })
+        let kept = history.hashes.union(unpacked)
         for name in FileOperations.names(in: self.path) where !name.hasPrefix("book") && !name.hasPrefix(".") {
             let hash = String(name.prefix { $0 != "." })
             if !(name == hash ? kept : unpacked).contains(hash) { unlink("\(self.path)/\(name)") }
@@ -51,7 +51,7 @@ struct RolloutStore: Sendable {
         guard hash.allSatisfy(\.isHexDigit) else { return nil }
         let file = try? FileContents(
             path: "\(self.path)/\(hash)",
-            sizeMax: ConfigurationBundle.packedSizeMax,
+            maxSize: ConfigurationBundle.packedSizeMax,
             isRegular: true
         )
         return file.flatMap { ConfigurationBundle.hash(of: $0.bytes) == hash ? $0.bytes : nil }
@@ -64,21 +64,21 @@ struct RolloutStore: Sendable {
         guard let bundle = Packer.value(ConfigurationBundle.self, in: packed), let first = bundle.files.first,
             bundle.files.count <= ConfigurationBundle.limits.files
         else { throw InvalidConfigurationError(["error: the bundle is corrupt or from a newer release"]) }
-        try self.write(hash, packed, unlessThere: true)
+        try self.write(hash, packed, skipIfIdentical: true)
         var places: [String: String] = [:]
         for (index, file) in bundle.files.enumerated() {
             // Keep the extension, which determines the format of an error page.
             let name =
                 "\(hash).\(index).\(PercentEncoding.encode(String(file.path.suffix(20).reversed().prefix { $0 != "/" }.reversed())).suffix(100))"
-            try self.write(name, file.bytes, unlessThere: true)
+            try self.write(name, file.bytes, skipIfIdentical: true)
             places[file.path] = "\(self.path)/\(name)"
         }
-        return SharedFragment(name: first.path, places: places, matches: bundle.matches, folder: self.settings.folder)
+        return SharedFragment(name: first.path, localPaths: places, includeMatches: bundle.matches, directory: self.settings.directory)
     }
 
-    private func write(_ name: String, _ bytes: [UInt8], unlessThere: Bool = false) throws(InvalidConfigurationError) {
+    private func write(_ name: String, _ bytes: [UInt8], skipIfIdentical: Bool = false) throws(InvalidConfigurationError) {
         let path = "\(self.path)/\(name)"
-        if unlessThere, (try? FileContents(path: path, sizeMax: bytes.count, isRegular: true))?.bytes == bytes { return }
+        if skipIfIdentical, (try? FileContents(path: path, maxSize: bytes.count, isRegular: true))?.bytes == bytes { return }
         mkdir(self.path, 0o700)
         do throws(FileOperations.Failure) {
             try FileOperations.replace(path, with: bytes, isPrivate: true)

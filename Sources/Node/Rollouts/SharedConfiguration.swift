@@ -12,19 +12,19 @@ package final class SharedConfiguration: Sendable {
     /// The shared revision selected on this host.
     struct Selection: Sendable {
         /// Nil if only the local file is served.
-        var edition: Revision?
+        var revision: Revision?
         var part: SharedFragment?
         /// The configuration as last served, so that a rollback works even if the local file has changed since.
         var former: Configuration?
     }
 
     /// The configuration at startup.
-    package let first: Configuration
+    package let initial: Configuration
     /// The errors that prevented restoring the previously served revision, if any.
     package let errors: [String]
-    let book: RolloutHistory
+    let history: RolloutHistory
     let load: Load
-    let choice: NIOLockedValueBox<Selection>
+    let selection: NIOLockedValueBox<Selection>
 
     /// Restores the revision that the node served before it restarted.
     ///
@@ -34,29 +34,29 @@ package final class SharedConfiguration: Sendable {
     ///   - local: The configuration from the host's file alone.
     ///   - instance: The node's instance number on its host.
     ///   - load: Reads that file again.
-    package init(_ own: Configuration, instance: Int?, load: @escaping Load) {
-        let store = RolloutStore(of: own, node: Node.name(own.node.name, instance: instance))
-        (self.book, self.load) = (store?.readBook() ?? RolloutHistory(), load)
-        var (choice, first, errors) = (Selection(), own, [String]())
-        let editions = [self.book.current?.edition(for: own.node.host ?? Node.hostName()), self.book.current?.base]
-        for case let edition? in editions where choice.edition == nil {
+    package init(_ local: Configuration, instance: Int?, load: @escaping Load) {
+        let store = RolloutStore(of: local, node: Node.name(local.node.name, instance: instance))
+        (self.history, self.load) = (store?.readHistory() ?? RolloutHistory(), load)
+        var (selection, first, errors) = (Selection(), local, [String]())
+        let revisions = [self.history.current?.revision(for: local.node.host ?? Node.hostName()), self.history.current?.base]
+        for case let revision? in revisions where selection.revision == nil {
             do throws(InvalidConfigurationError) {
-                guard let packed = store?.readBundle(edition.hash),
-                    let part = try store?.unpack(packed, hash: edition.hash)
+                guard let packed = store?.readBundle(revision.hash),
+                    let part = try store?.unpack(packed, hash: revision.hash)
                 else { continue }
                 first = try load(part, HostInfo())
-                choice = Selection(edition: edition, part: part)
+                selection = Selection(revision: revision, part: part)
             } catch {
                 errors += error.lines
             }
         }
-        (self.choice, self.first, self.errors) = (NIOLockedValueBox(choice), first, errors)
+        (self.selection, self.initial, self.errors) = (NIOLockedValueBox(selection), first, errors)
     }
 
     /// The configuration for a reload.
     @Sendable package func read() throws(InvalidConfigurationError) -> Configuration {
-        let choice = self.choice.withLockedValue { $0 }
-        if let former = choice.former { return former }
-        return try self.load(choice.part, HostInfo())
+        let selection = self.selection.withLockedValue { $0 }
+        if let former = selection.former { return former }
+        return try self.load(selection.part, HostInfo())
     }
 }

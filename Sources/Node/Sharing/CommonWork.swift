@@ -5,7 +5,7 @@ import ServiceLifecycle
 
 /// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions and rollouts.
 struct SharedServices: Sendable {
-    private let questions: MemberRPC
+    private let rpc: MemberRPC
     private let bans: BanService
     private let requests: RequestInspectionService
     private let sessions: OIDCSessionService
@@ -13,28 +13,28 @@ struct SharedServices: Sendable {
 
     init(_ part: Node.ClusterContext, _ parts: NodeComponents, lists: RemoteListClient) {
         let (proxy, reload) = (parts.proxy, parts.reload)
-        let book = parts.configuration?.book ?? RolloutHistory()
+        let history = parts.configuration?.history ?? RolloutHistory()
         self.rollouts = RolloutService(
             RolloutAgent(part, parts),
-            book: book,
-            questions: part.questions,
+            history: history,
+            rpc: part.rpc,
             logger: part.logger
         )
-        self.questions = part.questions
-        self.bans = BanService(proxy.bans, part, client: lists) { reload.whole }
-        self.requests = RequestInspectionService(of: proxy, questions: part.questions)
-        self.sessions = OIDCSessionService(proxy.signIns, part)
+        self.rpc = part.rpc
+        self.bans = BanService(proxy.bans, part, client: lists) { reload.effective }
+        self.requests = RequestInspectionService(of: proxy, rpc: part.rpc)
+        self.sessions = OIDCSessionService(proxy.oidcSessions, part)
     }
 
     /// Loads persisted state before the node accepts requests.
     func restore() async {
         await self.bans.restore()
-        await self.sessions.keeper.restore()
+        await self.sessions.replicator.restore()
     }
 
     var services: [any Service] { [self.bans, self.requests, self.sessions, self.rollouts] }
 
-    func end() { self.questions.end() }
+    func end() { self.rpc.end() }
 
     /// Adds these services' reports and commands to the admin handlers.
     func extend(_ sources: AdminHandlers) -> AdminHandlers {
@@ -42,9 +42,9 @@ struct SharedServices: Sendable {
         extended.bans = self.bans
         extended.requests = self.requests
         extended.rollouts = self.rollouts
-        extended.overview = { question in
+        extended.overview = { query in
             async let rollouts = self.rollouts.summary()
-            var overview = await sources.overview(question)
+            var overview = await sources.overview(query)
             overview?.rollouts = await rollouts
             return overview
         }

@@ -10,18 +10,18 @@ final class MemberRPC: Sendable {
     /// A request type, sent as the first line of each request.
     struct Topic: Hashable, Sendable {
         fileprivate let line: [UInt8]
-        fileprivate let isPatient: Bool
+        fileprivate let usesLongTimeout: Bool
 
         /// Creates a topic.
         ///
         /// `usesLongTimeout` allows four seconds for large responses.
-        init(_ name: String, isPatient: Bool = false) {
-            (self.line, self.isPatient) = (Array("\(name) 1\n".utf8), isPatient)
+        init(_ name: String, usesLongTimeout: Bool = false) {
+            (self.line, self.usesLongTimeout) = (Array("\(name) 1\n".utf8), usesLongTimeout)
         }
     }
 
     private struct State {
-        var answerers: [Topic: @Sendable ([UInt8]) -> [UInt8]?] = [:]
+        var handlers: [Topic: @Sendable ([UInt8]) -> [UInt8]?] = [:]
         var cluster: ClusterService?
         var view: ClusterView?
     }
@@ -42,58 +42,58 @@ final class MemberRPC: Sendable {
     // MARK: Members
 
     /// The name by which the members know this node.
-    var ownName: String { self.state.withLockedValue { $0.view?.own.name } ?? self.configuredName }
+    var localName: String { self.state.withLockedValue { $0.view?.local.name } ?? self.configuredName }
 
     /// The other live members, sorted by name.
-    var living: [ClusterView.Member] {
+    var liveMembers: [ClusterView.Member] {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
-        return view.living.filter { $0.identity.name != view.own.name }
+        return view.live.filter { $0.identity.name != view.local.name }
     }
 
     /// The sorted names of the live members that can be called.
-    var others: [String] {
-        self.living.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.topics }.map(\.identity.name)
+    var peers: [String] {
+        self.liveMembers.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.topics }.map(\.identity.name)
     }
 
     /// Returns the names of the live members that did not respond.
-    func missing(among answered: some Sequence<String>) -> [String] {
-        Set(self.living.map(\.identity.name)).subtracting(answered).sorted()
+    func missing(among responders: some Sequence<String>) -> [String] {
+        Set(self.liveMembers.map(\.identity.name)).subtracting(responders).sorted()
     }
 
     // MARK: Requests
 
     /// Registers a topic's handler, which runs on the gossip event loop and must not block.
-    func answer<Request: Packable & SendableMetatype, Response: Packable & SendableMetatype>(
+    func handle<Request: Packable & SendableMetatype, Response: Packable & SendableMetatype>(
         _ topic: Topic,
-        by answerer: @escaping @Sendable (Request) -> Response
+        by handler: @escaping @Sendable (Request) -> Response
     ) {
         self.state.withLockedValue { state in
-            state.answerers[topic] = { Packer.value(Request.self, in: $0).map { Packer.bytes(answerer($0)) } }
+            state.handlers[topic] = { Packer.value(Request.self, in: $0).map { Packer.bytes(handler($0)) } }
         }
     }
 
     /// Dispatches a request to its handler, or returns nil for an unknown topic.
-    func answer(_ question: [UInt8]) -> [UInt8]? {
-        let found = self.state.withLockedValue { $0.answerers.first { question.starts(with: $0.key.line) } }
-        guard self.hasKey, let (topic, answerer) = found else { return nil }
-        return answerer(Array(question.dropFirst(topic.line.count)))
+    func handle(_ request: [UInt8]) -> [UInt8]? {
+        let found = self.state.withLockedValue { $0.handlers.first { request.starts(with: $0.key.line) } }
+        guard self.hasKey, let (topic, handler) = found else { return nil }
+        return handler(Array(request.dropFirst(topic.line.count)))
     }
 
     /// Sends a request to the named members, or to all if `names` is nil, and returns the responses by member.
     ///
     /// An unresponsive member delays the result by up to one second, or four with a long timeout.
-    func ask<Response: Packable>(
+    func call<Response: Packable>(
         _ topic: Topic,
-        _ question: some Packable,
+        _ request: some Packable,
         of names: [String]? = nil,
         for type: Response.Type
     ) async -> [String: Response] {
-        let asked = Set(self.others).intersection(names ?? self.others)
-        guard !asked.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
-        var answers: [String: Response] = [:]
-        for reply in await cluster.inquire(topic.line + Packer.bytes(question), of: asked, isPatient: topic.isPatient) {
-            if case .answered(let bytes) = reply.outcome { answers[reply.member] = Packer.value(type, in: bytes) }
+        let targets = Set(self.peers).intersection(names ?? self.peers)
+        guard !targets.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
+        var responses: [String: Response] = [:]
+        for reply in await cluster.queryPeers(topic.line + Packer.bytes(request), of: targets, waitsLonger: topic.usesLongTimeout) {
+            if case .responded(let bytes) = reply.outcome { responses[reply.member] = Packer.value(type, in: bytes) }
         }
-        return answers
+        return responses
     }
 }

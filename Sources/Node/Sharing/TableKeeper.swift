@@ -9,9 +9,9 @@ import Statistics
 /// Replicates a shared table with the other members and persists it to disk.
 final class TableReplicator: Sendable {
     /// The interval for pulling a member's changes and for writing the file.
-    private static let reviewInterval = Duration.seconds(5)
+    private static let syncInterval = Duration.seconds(5)
     /// Large files are written less often: the delay grows by one interval per this many bytes.
-    private static let bytesOfInterval = 1 << 20
+    private static let bytesPerInterval = 1 << 20
     private static let fileSizeMax = 256 << 20
 
     private struct State {
@@ -26,7 +26,7 @@ final class TableReplicator: Sendable {
     private let table: SharedTable
     private let topics: (news: MemberRPC.Topic, changes: MemberRPC.Topic)
     private let path: String
-    private let questions: MemberRPC
+    private let rpc: MemberRPC
     private let logger: Logger
     private let state = NIOLockedValueBox(State())
     private let writers = AsyncSerialQueue()
@@ -35,21 +35,21 @@ final class TableReplicator: Sendable {
     ///
     /// `name`, such as `bans`, names both the file and the RPC topics.
     init(_ table: SharedTable, name: String, _ part: Node.ClusterContext) {
-        (self.table, self.questions, self.logger) = (table, part.questions, part.logger)
+        (self.table, self.rpc, self.logger) = (table, part.rpc, part.logger)
         self.topics = (.init("\(name) news"), .init("\(name) changes"))
         self.path = "\(part.configuration.node.stateDirectory)/\(name)-\(PercentEncoding.encode(part.name)).bin"
-        self.questions.answer(self.topics.news) { (page: SharedTablePage) in
+        self.rpc.handle(self.topics.news) { (page: SharedTablePage) in
             table.merge(page.records, now: WallClock.milliseconds)
             return NoContent()
         }
-        self.questions.answer(self.topics.changes) { (cursor: SharedTableCursor) in table.page(after: cursor) }
+        self.rpc.handle(self.topics.changes) { (cursor: SharedTableCursor) in table.page(after: cursor) }
     }
 
     /// Loads the file before the node accepts requests.
     func restore() async {
         let (table, path) = (self.table, self.path)
         let isRead = try? await NIOThreadPool.singleton.runIfActive {
-            let file = try? FileContents(path: path, sizeMax: Self.fileSizeMax, isRegular: true)
+            let file = try? FileContents(path: path, maxSize: Self.fileSizeMax, isRegular: true)
             guard let file, !table.read(file: file.bytes, now: WallClock.milliseconds) else { return true }
             FileOperations.move(path, to: path + ".damaged")
             return false
@@ -65,13 +65,13 @@ final class TableReplicator: Sendable {
     /// `alongside` is called on each push, to send related data.
     func run(alongside: @escaping @Sendable () async -> Void = {}) async {
         await withDiscardingTaskGroup { group in
-            group.addTask { await self.sendNews(alongside) }
-            group.addTask { await self.readChanges() }
+            group.addTask { await self.pushChanges(alongside) }
+            group.addTask { await self.pullChanges() }
             var (rounds, writtenIn) = (0, 0)
-            while (try? await Task.sleep(for: Self.reviewInterval)) != nil {
+            while (try? await Task.sleep(for: Self.syncInterval)) != nil {
                 rounds += 1
                 if rounds.isMultiple(of: 12) { self.table.sweep(now: WallClock.milliseconds) }
-                guard rounds - writtenIn > self.state.withLockedValue({ $0.size }) / Self.bytesOfInterval else {
+                guard rounds - writtenIn > self.state.withLockedValue({ $0.size }) / Self.bytesPerInterval else {
                     continue
                 }
                 writtenIn = rounds
@@ -87,26 +87,26 @@ final class TableReplicator: Sendable {
     /// Pushes local changes to all members and waits for their responses.
     func send(_ records: [SharedTableRecord]) async {
         guard !records.isEmpty else { return }
-        _ = await self.questions.ask(self.topics.news, SharedTablePage(records), for: NoContent.self)
+        _ = await self.rpc.call(self.topics.news, SharedTablePage(records), for: NoContent.self)
     }
 
-    private func sendNews(_ alongside: @escaping @Sendable () async -> Void) async {
+    private func pushChanges(_ alongside: @escaping @Sendable () async -> Void) async {
         await withDiscardingTaskGroup { group in
-            for await _ in self.table.news {
+            for await _ in self.table.updates {
                 // An unresponsive member must not delay updates to the others.
-                group.addTask { await self.send(self.table.takeUntold()) }
+                group.addTask { await self.send(self.table.takeUnsent()) }
                 group.addTask { await alongside() }
                 // Each push needs a connection per member, so larger clusters batch for longer.
-                try? await Task.sleep(for: .milliseconds(max(200, 4 * self.questions.others.count)))
+                try? await Task.sleep(for: .milliseconds(max(200, 4 * self.rpc.peers.count)))
             }
         }
     }
 
     /// Periodically pulls from the next responding member in name order, so every entry travels around the ring.
-    private func readChanges() async {
+    private func pullChanges() async {
         var isRead = false
-        while (try? await Task.sleep(for: isRead ? Self.reviewInterval : .milliseconds(500))) != nil {
-            let (others, own) = (self.questions.others, self.questions.ownName)
+        while (try? await Task.sleep(for: isRead ? Self.syncInterval : .milliseconds(500))) != nil {
+            let (others, own) = (self.rpc.peers, self.rpc.localName)
             self.state.withLockedValue { state in state.cursors = state.cursors.filter { others.contains($0.key) } }
             for member in (others.filter { $0 > own } + others.filter { $0 < own }).prefix(3) {
                 guard await self.read(from: member) else { continue }
@@ -119,8 +119,8 @@ final class TableReplicator: Sendable {
     private func read(from member: String) async -> Bool {
         while !Task.isCancelled {
             let cursor = self.state.withLockedValue { $0.cursors[member] } ?? SharedTableCursor()
-            let answers = await self.questions.ask(self.topics.changes, cursor, of: [member], for: SharedTablePage.self)
-            guard let page = answers[member] else { return false }
+            let responses = await self.rpc.call(self.topics.changes, cursor, of: [member], for: SharedTablePage.self)
+            guard let page = responses[member] else { return false }
             self.table.merge(page.records, now: WallClock.milliseconds)
             self.state.withLockedValue { $0.cursors[member] = page.cursor }
             if !page.hasMore { return true }
@@ -131,9 +131,9 @@ final class TableReplicator: Sendable {
     // MARK: Persistence
 
     /// Writes the file if the table has changed, and returns the error message on failure.
-    func write() async -> String? { await self.writers.run { await self.writeAlone() } ?? nil }
+    func write() async -> String? { await self.writers.run { await self.performWrite() } ?? nil }
 
-    private func writeAlone() async -> String? {
+    private func performWrite() async -> String? {
         let (table, path, changes) = (self.table, self.path, self.table.changes)
         guard self.state.withLockedValue({ $0.written }) != changes else { return nil }
         var reason: String?
@@ -146,12 +146,12 @@ final class TableReplicator: Sendable {
         } catch {
             reason = "\(path): \((error as? FileOperations.Failure)?.text ?? "\(error)")"
         }
-        let isNews = self.state.withLockedValue { [reason] state in
+        let isFirstFailure = self.state.withLockedValue { [reason] state in
             defer { state.hasFailed = reason != nil }
             if reason == nil { state.written = changes }
             return !state.hasFailed
         }
-        if let reason, isNews {
+        if let reason, isFirstFailure {
             self.logger.warning(
                 "cannot write state file; its entries are persisted only on other members",
                 metadata: ["reason": "\(reason)"]

@@ -31,7 +31,7 @@ final class AuthFile<Content: Sendable>: WatchedFiles {
     }
 
     /// The most recently loaded content.
-    var present: Snapshot { self.box.withLockedValue { $0 } }
+    var current: Snapshot { self.box.withLockedValue { $0 } }
 
     func load() throws {
         let content = try Self.content(self.path, self.read)

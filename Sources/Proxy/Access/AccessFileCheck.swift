@@ -17,9 +17,9 @@ package enum AuthFileValidator {
                 guard users.count > 0 else {
                     return [FileProblem("\(path): has no users, so all requests are rejected", isWarning: true)]
                 }
-                return FileStamp(path: path)?.isReadableByAll == true
+                return FileStamp(path: path)?.isWorldReadable == true
                     ? [FileProblem("\(path): password file is world-readable; run chmod o-r", isWarning: true)] : []
-            case .tokenKeys(let path): _ = try self.keys(try FileContent(path: path).bytes, path)
+            case .jwks(let path): _ = try self.keys(try FileContent(path: path).bytes, path)
             case .passwordHash(let text):
                 guard PasswordHash(text) == nil else { break }
                 return [FileProblem("must be a password hash; generate one with apus passwd or htpasswd -nB")]
@@ -32,18 +32,18 @@ package enum AuthFileValidator {
     }
 
     static func users(_ bytes: [UInt8], _ path: String) throws -> PasswordTable {
-        do throws(PasswordTable.Fault) {
+        do throws(PasswordTable.ParseError) {
             return try PasswordTable(file: bytes)
         } catch {
-            throw TLSFileError(path, "line \(error.line): \(error.text)")
+            throw TLSFileError(path, "line \(error.line): \(error.message)")
         }
     }
 
     static func keys(_ bytes: [UInt8], _ path: String) throws -> JWKSet {
-        do throws(JWKSet.Fault) {
+        do throws(JWKSet.ParseError) {
             return try JWKSet(document: bytes)
         } catch {
-            throw TLSFileError(path, error.text)
+            throw TLSFileError(path, error.message)
         }
     }
 }

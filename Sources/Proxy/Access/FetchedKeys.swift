@@ -9,12 +9,12 @@ import NIOConcurrencyHelpers
 /// The keys are refreshed periodically, and sooner when a token names an unknown key.
 final class RemoteJWKS: Sendable {
     private struct State {
-        var present: AuthFile<JWKSet>.Snapshot?
+        var current: AuthFile<JWKSet>.Snapshot?
         /// The `ETag` of the current keys.
-        var tag: String?
-        var asked: ContinuousClock.Instant?
+        var etag: String?
+        var lastFetch: ContinuousClock.Instant?
         /// Whether the last fetch failed or a token named an unknown key.
-        var isWanting = true
+        var needsEarlyRefresh = true
         var hasFailed = false
     }
 
@@ -33,54 +33,54 @@ final class RemoteJWKS: Sendable {
     }
 
     /// The keys; nil until they have been fetched once.
-    var present: AuthFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.present } }
+    var current: AuthFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.current } }
 
     /// Schedules an early refresh because a token named an unknown key.
-    func noteMissing() { self.state.withLockedValue { $0.isWanting = true } }
+    func noteUnknownKey() { self.state.withLockedValue { $0.needsEarlyRefresh = true } }
 
     /// Fetches the keys if a refresh is due.
     func refresh(by client: HTTPClient) async -> FileChange {
-        let (isDue, tag) = self.state.withLockedValue { state -> (Bool, String?) in
+        let (isDue, etag) = self.state.withLockedValue { state -> (Bool, String?) in
             let now = ContinuousClock.now
-            let interval = state.isWanting ? Self.intervals.short : Self.intervals.long
-            if let asked = state.asked, now - asked < interval { return (false, nil) }
-            state.asked = now
-            return (true, state.tag)
+            let interval = state.needsEarlyRefresh ? Self.intervals.short : Self.intervals.long
+            if let lastFetch = state.lastFetch, now - lastFetch < interval { return (false, nil) }
+            state.lastFetch = now
+            return (true, state.etag)
         }
         guard isDue else { return .none }
         do throws(HTTPClient.Failure) {
-            let fields = tag.map { [(name: "If-None-Match", value: $0)] } ?? []
-            let answer = try await client.send(HTTPClient.Request(self.address, fields: fields, timeout: .seconds(10)))
-            return try self.take(answer)
+            let headers = etag.map { [(name: "If-None-Match", value: $0)] } ?? []
+            let response = try await client.send(HTTPClient.Request(self.address, headers: headers, timeout: .seconds(10)))
+            return try self.apply(response)
         } catch {
             return self.state.withLockedValue { state in
-                let isNews = !state.hasFailed
-                (state.hasFailed, state.isWanting) = (true, true)
-                return isNews ? .refused("\(URLRedactor.text(self.url)): \(error.text)") : .none
+                let isFirstFailure = !state.hasFailed
+                (state.hasFailed, state.needsEarlyRefresh) = (true, true)
+                return isFirstFailure ? .rejected("\(URLRedactor.redacted(self.url)): \(error.text)") : .none
             }
         }
     }
 
-    private func take(_ answer: HTTPClient.Response) throws(HTTPClient.Failure) -> FileChange {
+    private func apply(_ response: HTTPClient.Response) throws(HTTPClient.Failure) -> FileChange {
         var keys: JWKSet?
-        switch answer.status {
+        switch response.status {
         case 200:
-            do throws(JWKSet.Fault) {
-                keys = try JWKSet(document: answer.body)
+            do throws(JWKSet.ParseError) {
+                keys = try JWKSet(document: response.body)
             } catch {
-                throw HTTPClient.Failure(text: error.text)
+                throw HTTPClient.Failure(text: error.message)
             }
         case 304: break
-        default: throw HTTPClient.Failure(text: "returned status \(answer.status)")
+        default: throw HTTPClient.Failure(text: "returned status \(response.status)")
         }
         let new = keys
         return self.state.withLockedValue { state in
-            (state.hasFailed, state.isWanting) = (false, false)
+            (state.hasFailed, state.needsEarlyRefresh) = (false, false)
             guard let new else { return .none }
-            state.tag = answer["etag"]
-            guard state.present?.content != new else { return .none }
-            state.present = AuthFile.Snapshot(content: new, generation: .random(in: 0 ... .max))
-            return .taken
+            state.etag = response["etag"]
+            guard state.current?.content != new else { return .none }
+            state.current = AuthFile.Snapshot(content: new, generation: .random(in: 0 ... .max))
+            return .reloaded
         }
     }
 }

@@ -22,7 +22,7 @@ extension SubrequestConnection {
         inner.begin(on: connection)
         inner.origin = nil
         inner.client = client.client
-        inner.client.trust = .forwarded
+        inner.client.trustedHeaders = .forwarded
         inner.clientAddress = client.clientAddress
         inner.received(request)
         inner.readEnded()

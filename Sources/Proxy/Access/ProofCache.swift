@@ -16,16 +16,16 @@ import NIOPosix
 /// clients. Only HMACs of the credentials are stored.
 final class AuthResultCache: Sendable {
     private enum Entry {
-        case known(PresentedCredential.VerificationResult, until: UInt64)
+        case cached(PresentedCredential.VerificationResult, until: UInt64)
         /// Verification is in progress, and these callbacks wait for the result.
-        case sought([@Sendable (PresentedCredential.VerificationResult?) -> Void])
+        case pending([@Sendable (PresentedCredential.VerificationResult?) -> Void])
     }
 
     private struct State {
         var entries: [[UInt8]: Entry] = [:]
-        var soughtCount = 0
+        var pendingCount = 0
         /// Credentials awaiting verification, queued by client address.
-        var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.clientMax)
+        var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.maxPendingPerClient)
         var files: [WeakFile] = []
         var fetched: [WeakKeys] = []
         /// Fetches keys from URLs; nil until it is first needed.
@@ -43,9 +43,9 @@ final class AuthResultCache: Sendable {
     /// The queue limit.
     ///
     /// A longer queue would outlast any client's timeout.
-    private static let soughtMax = 4_096
-    private static let clientMax = 32
-    private static let entriesMax = 65_536
+    private static let maxPending = 4_096
+    private static let maxPendingPerClient = 32
+    private static let maxEntries = 65_536
     /// The threads that verify credentials.
     ///
     /// They are never stopped, so every request gets its result until the process exits.
@@ -55,7 +55,7 @@ final class AuthResultCache: Sendable {
         return threads
     }()
 
-    private let codes = HMACSHA256(
+    private let hmac = HMACSHA256(
         key: SymmetricKey(data: (0..<SHA256.byteCount).map { _ in UInt8.random(in: .min ... .max) })
     )
     private let state = NIOLockedValueBox(State())
@@ -63,80 +63,80 @@ final class AuthResultCache: Sendable {
     /// Returns an HMAC of the byte strings under a random per-process key.
     func key(_ kind: String, _ texts: [[UInt8]]) -> [UInt8] {
         // Length prefixes keep different lists from producing the same input.
-        self.codes.code(of: texts.reduce(into: Array(kind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 })
+        self.hmac.authenticationCode(of: texts.reduce(into: Array(kind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 })
     }
 
     /// Returns the unexpired cached result for a credential, if any.
     ///
     /// `now` is monotonic time in nanoseconds.
-    func finding(of proof: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
+    func cachedResult(of credential: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
         self.state.withLockedValue { state in
-            if case .known(let finding, let until)? = state.entries[proof.key], now < until { finding } else { nil }
+            if case .cached(let result, let until)? = state.entries[credential.key], now < until { result } else { nil }
         }
     }
 
     /// Verifies a credential, or joins a verification of the same credential that is in progress.
     ///
     /// `now` is monotonic time in nanoseconds. `completion` is called on any thread, with nil if the queue is full.
-    func examine(_ proof: PresentedCredential, of client: IPAddress?, now: UInt64, tell: @escaping @Sendable (PresentedCredential.VerificationResult?) -> Void)
+    func verify(_ credential: PresentedCredential, of client: IPAddress?, now: UInt64, completion: @escaping @Sendable (PresentedCredential.VerificationResult?) -> Void)
     {
-        enum Step { case tell(PresentedCredential.VerificationResult?), wait, look }
+        enum Step { case complete(PresentedCredential.VerificationResult?), wait, verify }
         let step = self.state.withLockedValue { state -> Step in
-            switch state.entries[proof.key] {
-            case .known(let finding, let until)? where now < until: return .tell(finding)
-            case .sought(let others)?:
-                state.entries[proof.key] = .sought(others + [tell])
+            switch state.entries[credential.key] {
+            case .cached(let result, let until)? where now < until: return .complete(result)
+            case .pending(let others)?:
+                state.entries[credential.key] = .pending(others + [completion])
                 return .wait
-            case .known?, nil:
-                guard state.soughtCount < Self.soughtMax, state.queue.add(proof, of: client) else { return .tell(nil) }
-                if state.entries.count >= Self.entriesMax { Self.makeRoom(in: &state, now: now) }
-                state.soughtCount += 1
-                state.entries[proof.key] = .sought([tell])
-                return .look
+            case .cached?, nil:
+                guard state.pendingCount < Self.maxPending, state.queue.add(credential, of: client) else { return .complete(nil) }
+                if state.entries.count >= Self.maxEntries { Self.evict(in: &state, now: now) }
+                state.pendingCount += 1
+                state.entries[credential.key] = .pending([completion])
+                return .verify
             }
         }
         switch step {
-        case .tell(let finding): tell(finding)
+        case .complete(let result): completion(result)
         case .wait: break
-        case .look:
+        case .verify:
             // One task per queued credential. Each task takes the next one in the fair queue, not necessarily this one.
-            Self.threads.submit { _ in self.examineNext(now: now) }
+            Self.threads.submit { _ in self.verifyNext(now: now) }
         }
     }
 
-    private func examineNext(now: UInt64) {
-        guard let proof = self.state.withLockedValue({ $0.queue.next() }) else { return }
+    private func verifyNext(now: UInt64) {
+        guard let credential = self.state.withLockedValue({ $0.queue.next() }) else { return }
         // A lower priority, so that event loops go first; on Linux it is set for this thread alone.
         setpriority(CInt(PRIO_PROCESS.rawValue), 0, 10)
-        let (finding, lifetime) = proof.examine()
-        for tell in self.keep(finding, of: proof, until: now &+ lifetime) { tell(finding) }
-        self.state.withLockedValue { $0.soughtCount -= 1 }
+        let (result, lifetime) = credential.verify()
+        for completion in self.store(result, of: credential, until: now &+ lifetime) { completion(result) }
+        self.state.withLockedValue { $0.pendingCount -= 1 }
     }
 
-    var isSeeking: Bool { self.state.withLockedValue { $0.soughtCount > 0 } }
+    var hasPendingChecks: Bool { self.state.withLockedValue { $0.pendingCount > 0 } }
 
     /// Stores a result, and returns the callbacks that wait for it.
-    private func keep(
-        _ finding: PresentedCredential.VerificationResult,
-        of proof: PresentedCredential,
+    private func store(
+        _ result: PresentedCredential.VerificationResult,
+        of credential: PresentedCredential,
         until: UInt64
     ) -> [@Sendable (PresentedCredential.VerificationResult?) -> Void] {
         self.state.withLockedValue { state in
-            let former = state.entries.updateValue(.known(finding, until: until), forKey: proof.key)
-            if case .sought(let waiting)? = former { return waiting }
+            let previous = state.entries.updateValue(.cached(result, until: until), forKey: credential.key)
+            if case .pending(let waiting)? = previous { return waiting }
             return []
         }
     }
 
     /// Evicts expired results, or all results if the cache is still full.
-    private static func makeRoom(in state: inout State, now: UInt64) {
+    private static func evict(in state: inout State, now: UInt64) {
         func keep(_ isKept: (UInt64) -> Bool) {
             state.entries = state.entries.filter {
-                if case .known(_, let until) = $0.value { isKept(until) } else { true }
+                if case .cached(_, let until) = $0.value { isKept(until) } else { true }
             }
         }
         keep { now < $0 }
-        if state.entries.count >= Self.entriesMax { keep { _ in false } }
+        if state.entries.count >= Self.maxEntries { keep { _ in false } }
     }
 
     // MARK: Files
@@ -161,7 +161,7 @@ final class AuthResultCache: Sendable {
     }
 
     /// The remote key sets still in use.
-    var fetchedKeys: [RemoteJWKS] {
+    var remoteKeySets: [RemoteJWKS] {
         self.state.withLockedValue { state in
             state.fetched.removeAll { $0.keys == nil }
             return state.fetched.compactMap(\.keys)

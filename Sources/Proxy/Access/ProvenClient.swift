@@ -7,13 +7,13 @@ struct AuthenticatedClient: Sendable {
     /// The user name for the access log, or empty if the credential has none.
     var user = ""
     /// The identity headers sent to the backend.
-    var lines = IdentityHeaderLines.none
+    var identityHeaders = IdentityHeaderLines.none
 
     init() {}
 
-    init(user: String, lines: [RawHeader]) {
+    init(user: String, identityHeaders: [RawHeader]) {
         self.user = user
-        self.lines = IdentityHeaderLines(lines)
+        self.identityHeaders = IdentityHeaderLines(identityHeaders)
     }
 
     /// Creates an identity from identity headers.
@@ -22,7 +22,7 @@ struct AuthenticatedClient: Sendable {
     /// one like `X-Auth-Request-Email`, then `fallback`. Other headers may hold secrets, such as a token for the
     /// backend.
     init(_ lines: [RawHeader], fallback: String = "") {
-        self.lines = IdentityHeaderLines(lines)
+        self.identityHeaders = IdentityHeaderLines(lines)
         func value(_ endings: String...) -> String? {
             let line = lines.first { line in
                 let name = line.name.lowercased().replacing("_", with: "-")
@@ -42,13 +42,13 @@ struct RequestIdentity {
     /// The OIDC cookies removed from the request head.
     var cookies = OIDCCookies()
     /// The identity headers, if the request's host or its authentication adds to those of the listener.
-    var fields: IdentityHeaders?
+    var headers: IdentityHeaders?
     /// The authenticated user name, or empty.
     var user = ""
 
     /// Clears the identity for the exchange's next request.
-    mutating func forget() {
+    mutating func reset() {
         self.cookies.removeAll()
-        (self.fields, self.user) = (nil, "")
+        (self.headers, self.user) = (nil, "")
     }
 }

@@ -5,33 +5,33 @@ import NIOPosix
 /// Reloading of password files, key files and JWKS URLs.
 extension ProxyServer {
     /// Reloads the password and key files that have changed.
-    package func refreshAccess() async {
-        let files = self.findings.files
+    package func reloadAuthFiles() async {
+        let files = self.authCache.files
         guard !files.isEmpty else { return }
         let logger = self.logger
         // File I/O blocks, so use the thread pool.
         try? await NIOThreadPool.singleton.runIfActive {
-            for file in files { Self.tell(file.refresh(), logger) }
+            for file in files { Self.logChange(file.refresh(), logger) }
         }
     }
 
     /// Fetches the JWKS URLs that are due for a refresh.
     package func fetchKeys() async {
-        let keys = self.findings.fetchedKeys
+        let keys = self.authCache.remoteKeySets
         guard !keys.isEmpty else { return }
-        let (findings, controlLoop, logger) = (self.findings, self.controlLoop, self.logger)
-        let client = try? await NIOThreadPool.singleton.runIfActive { try findings.client(on: controlLoop) }
+        let (authCache, controlLoop, logger) = (self.authCache, self.controlLoop, self.logger)
+        let client = try? await NIOThreadPool.singleton.runIfActive { try authCache.client(on: controlLoop) }
         guard let client else { return }
         await withTaskGroup(of: Void.self) { group in
-            for keys in keys { group.addTask { Self.tell(await keys.refresh(by: client), logger) } }
+            for keys in keys { group.addTask { Self.logChange(await keys.refresh(by: client), logger) } }
         }
     }
 
-    private static func tell(_ change: FileChange, _ logger: Logger) {
+    private static func logChange(_ change: FileChange, _ logger: Logger) {
         switch change {
         case .none: break
-        case .taken: logger.notice("auth users or keys reloaded")
-        case .refused(let reason):
+        case .reloaded: logger.notice("auth users or keys reloaded")
+        case .rejected(let reason):
             logger.error(
                 "failed to reload auth users or keys; keeping the previous ones",
                 metadata: ["reason": "\(reason)"]

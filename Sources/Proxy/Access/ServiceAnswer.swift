@@ -5,27 +5,27 @@ import Routing
 
 /// The response to a `forward_auth` subrequest.
 struct ForwardAuthResponse {
-    private static let limits = HeadLimits(headerSize: 65_536, headerFields: 200)
+    private static let limits = HeadLimits(headerSize: 65_536, headerCount: 200)
     /// Hop-by-hop and framing headers, which are not copied to the client.
-    private static let ownNames: Set<String> = [
+    private static let regeneratedHeaders: Set<String> = [
         "connection", "keep-alive", "transfer-encoding", "content-length", "date", "trailer", "proxy-status",
     ]
 
     let status: Int
-    let fields: [RawHeader]
+    let headers: [RawHeader]
     private let body: ByteBuffer
 
     /// Parses a complete response, or returns nil if it is incomplete or invalid.
     init?(_ bytes: ByteBuffer, parser: HeadParser) {
         var rest = bytes
-        var fields: [RawHeader] = []
+        var headers: [RawHeader] = []
         let head = rest.readWithUnsafeReadableBytes { raw -> (Int, ResponseHead?) in
             guard case .complete(let length) = parser.parseResponse(raw, limits: Self.limits, requestMethod: .get)
             else {
                 return (0, nil)
             }
-            fields = (0..<parser.fieldCount).map { index in
-                let field = parser.field(index)
+            headers = (0..<parser.headerCount).map { index in
+                let field = parser.header(index)
                 return (String(decoding: field.name.slice(of: raw), as: UTF8.self), Array(field.value.slice(of: raw)))
             }
             return (length, parser.response)
@@ -36,7 +36,7 @@ struct ForwardAuthResponse {
         guard reader.isComplete || reader.read(&rest, as: .plain, emit: { body.writeImmutableBuffer($0) }) == .complete
         else { return nil }
         self.status = head.status
-        self.fields = fields
+        self.headers = headers
         self.body = body
     }
 
@@ -44,9 +44,9 @@ struct ForwardAuthResponse {
     var cause: String { "auth service returned \(self.status)" }
 
     /// The response as relayed to the client.
-    var routeAnswer: RouteResponse {
+    var routeResponse: RouteResponse {
         var head = ByteBuffer(string: "HTTP/1.1 \(self.status) \(ReasonPhrase.of(self.status))\r\n")
-        for field in self.fields where !Self.ownNames.contains(field.name.lowercased()) {
+        for field in self.headers where !Self.regeneratedHeaders.contains(field.name.lowercased()) {
             head.write(field)
         }
         if self.status != 304 { head.writeString("Content-Length: \(self.body.readableBytes)\r\n") }

@@ -7,16 +7,16 @@ import Routing
 /// Auth services that are recognized by their endpoint path.
 enum KnownAuthService {
     /// Reads `X-Original-URL`, as nginx can send it.
-    case asByNginx
+    case nginxStyle
     /// Reads `X-Forwarded-Uri`, as Traefik and Caddy send it.
-    case asByTraefik
+    case traefikStyle
 
     /// Nil for a service that is not known.
     init?(_ service: Route.ForwardAuth) {
         let path = service.path.prefix { $0 != "?" }
         func ends(_ endings: String...) -> Bool { endings.contains { path.hasSuffix($0) } }
         if ends("/api/authz/auth-request", "/outpost.goauthentik.io/auth/nginx") {
-            self = .asByNginx
+            self = .nginxStyle
         } else if ends(
             "/api/authz/forward-auth",
             "/api/verify",
@@ -24,7 +24,7 @@ enum KnownAuthService {
             "/outpost.goauthentik.io/auth/caddy",
             "/oauth2/auth"
         ) {
-            self = .asByTraefik
+            self = .traefikStyle
         } else {
             return nil
         }
@@ -34,56 +34,56 @@ enum KnownAuthService {
 /// Decides which clients are redirected to the login page (`login_for`).
 struct LoginRedirectPolicy: Sendable {
     private static let mode = RequestHeaderLookup("sec-fetch-mode")
-    private static let requester = RequestHeaderLookup("x-requested-with")
+    private static let requestedWith = RequestHeaderLookup("x-requested-with")
 
-    private let readers: Route.ForwardAuth.LoginAudience
+    private let policy: Route.ForwardAuth.LoginAudience
 
-    init(_ readers: Route.ForwardAuth.LoginAudience) { self.readers = readers }
+    init(_ policy: Route.ForwardAuth.LoginAudience) { self.policy = policy }
 
-    func include(_ request: RequestView) -> Bool {
-        switch self.readers {
+    func shouldRedirect(_ request: RequestView) -> Bool {
+        switch self.policy {
         case .all: true
         case .none: false
-        case .browsers: Self.isPageWanted(by: request)
+        case .browsers: Self.isNavigation(by: request)
         }
     }
 
     /// Whether the request is a browser navigation rather than a script or API call.
-    private static func isPageWanted(by request: RequestView) -> Bool {
+    private static func isNavigation(by request: RequestView) -> Bool {
         func value(_ field: RequestHeaderLookup) -> String? {
             field.withFirst(in: request) { $0.map { String(decoding: $0, as: UTF8.self).lowercased() } }
         }
         // Android WebViews put their app's name in this header, so its presence is not enough.
-        if value(self.requester) == "xmlhttprequest" { return false }
+        if value(self.requestedWith) == "xmlhttprequest" { return false }
         if let mode = value(self.mode) { return mode == "navigate" }
-        return request.parser.list(of: "accept", in: request.bytes).withUnsafeBytes(ResponseFormat.isPageWanted)
+        return request.parser.joinedValues(of: "accept", in: request.bytes).withUnsafeBytes(ResponseFormat.prefersHTML)
     }
 }
 
 /// Redirects clients that the auth service rejects with 401 to `login_url`.
 struct LoginRedirect: Sendable {
-    private let place: String
-    private let readers: LoginRedirectPolicy
+    private let loginURL: String
+    private let policy: LoginRedirectPolicy
     /// Endpoint path fragments of the services that require an absolute return URL: Authelia and authentik.
-    private static let takeURLs = ["/api/authz/", "/api/verify", "goauthentik.io/"]
+    private static let absoluteURLServices = ["/api/authz/", "/api/verify", "goauthentik.io/"]
     /// Whether the return URL is only a path.
     ///
     /// If nil, it is a path when the login page has the same origin.
-    private let takesPath: Bool?
+    private let usesRelativeReturnURL: Bool?
 
-    init(_ place: String, _ service: Route.ForwardAuth, for readers: LoginRedirectPolicy) {
-        self.place = place
-        self.readers = readers
-        self.takesPath =
-            switch service.returnsTo {
+    init(_ loginURL: String, _ service: Route.ForwardAuth, for policy: LoginRedirectPolicy) {
+        self.loginURL = loginURL
+        self.policy = policy
+        self.usesRelativeReturnURL =
+            switch service.returnTarget {
             case .path: true
             case .url: false
             // oauth2-proxy accepts absolute URLs only for hosts on its allowlist.
-            case nil: Self.takeURLs.contains { service.path.contains($0) } ? false : nil
+            case nil: Self.absoluteURLServices.contains { service.path.contains($0) } ? false : nil
             }
     }
 
-    func isWanted(by request: RequestView) -> Bool { self.readers.include(request) }
+    func isWanted(by request: RequestView) -> Bool { self.policy.shouldRedirect(request) }
 
     /// Builds the redirect to the login page.
     ///
@@ -105,19 +105,19 @@ struct LoginRedirect: Sendable {
     ) -> RouteResponse {
         // After a 302, the client could repeat a method other than GET at the login page.
         let status = [.get, .head].contains(request.parser.request.method) ? 302 : 303
-        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nLocation: \(self.place)")
-        head.writeString(self.place.contains("?") ? "&rd=" : "?rd=")
-        let takesPath = self.takesPath ?? self.isAt("\(request.client.scheme)://\(host)")
-        head.writeString(PercentEncoding.escaped(takesPath ? uri : url))
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nLocation: \(self.loginURL)")
+        head.writeString(self.loginURL.contains("?") ? "&rd=" : "?rd=")
+        let usesRelativeReturnURL = self.usesRelativeReturnURL ?? self.isSameOrigin("\(request.client.scheme)://\(host)")
+        head.writeString(PercentEncoding.escaped(usesRelativeReturnURL ? uri : url))
         head.writeString("\r\nCache-Control: no-store\r\nContent-Length: 0\r\n")
         for cookie in cookies { head.write(("Set-Cookie", cookie.value)) }
         return RouteResponse(status: status, head: head, body: ByteBuffer())
     }
 
     /// Whether the login page is on `origin` (scheme and host).
-    private func isAt(_ origin: String) -> Bool {
-        if self.place.hasPrefix("/") { return true }
-        let rest = self.place.lowercased().dropFirst(origin.count)
-        return self.place.lowercased().hasPrefix(origin.lowercased()) && (rest.first.map { "/?".contains($0) } ?? true)
+    private func isSameOrigin(_ origin: String) -> Bool {
+        if self.loginURL.hasPrefix("/") { return true }
+        let rest = self.loginURL.lowercased().dropFirst(origin.count)
+        return self.loginURL.lowercased().hasPrefix(origin.lowercased()) && (rest.first.map { "/?".contains($0) } ?? true)
     }
 }

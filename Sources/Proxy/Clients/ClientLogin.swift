@@ -12,7 +12,7 @@ final class PinnedConnections {
     let client: IPAddress?
     /// The open connections, newest last.
     private var connections: [UpstreamHandler] = []
-    private(set) var isOver = false
+    private(set) var isClosed = false
 
     init(of client: IPAddress?) { self.client = client }
 
@@ -21,8 +21,8 @@ final class PinnedConnections {
 
     fileprivate func add(_ upstream: UpstreamHandler) {
         self.connections.append(upstream)
-        upstream.login = self
-        upstream.pool.keepsApart = true
+        upstream.pinnedTo = self
+        upstream.pool.hasDedicatedConnections = true
     }
 
     /// Forgets a connection that has ended.
@@ -32,7 +32,7 @@ final class PinnedConnections {
     ///
     /// Called when the client disconnects.
     func end() {
-        self.isOver = true
+        self.isClosed = true
         for upstream in self.connections {
             upstream.pool.takeIdle(backend: upstream.backend) { $0 === upstream }?.close()
         }
@@ -41,34 +41,34 @@ final class PinnedConnections {
 
 extension ClientConnection {
     /// The pinned connections of the current request's client, if any.
-    var login: PinnedConnections? {
-        let login = self.latestLogin
+    var pinnedConnections: PinnedConnections? {
+        let login = self.latestPinnedConnections
         return login?.client == self.client.address ? login : nil
     }
 
     /// The pinned connections of the latest client on this connection, or on this stream's parent connection.
-    private var latestLogin: PinnedConnections? {
-        get { if let stream = self.stream { stream.peer.announced.login } else { self.announced.login } }
+    private var latestPinnedConnections: PinnedConnections? {
+        get { if let stream = self.stream { stream.peer.perClientUpstreams.pinnedConnections } else { self.perClientUpstreams.pinnedConnections } }
         set {
             if let stream = self.stream {
-                stream.peer.announced.login = newValue
+                stream.peer.perClientUpstreams.pinnedConnections = newValue
             } else {
-                self.announced.login = newValue
+                self.perClientUpstreams.pinnedConnections = newValue
             }
         }
     }
 
     /// Pins a backend connection to this client once either side starts connection-based authentication.
-    func logIn(_ upstream: UpstreamHandler) {
+    func pin(_ upstream: UpstreamHandler) {
         // An HTTP/2 stream is never reused.
-        guard upstream.login == nil, !upstream.isStream else { return }
-        if let login = self.login {
+        guard upstream.pinnedTo == nil, !upstream.isStream else { return }
+        if let login = self.pinnedConnections {
             login.add(upstream)
             return
         }
-        let (former, login) = (self.latestLogin, PinnedConnections(of: self.client.address))
-        self.latestLogin = login
+        let (previous, login) = (self.latestPinnedConnections, PinnedConnections(of: self.client.address))
+        self.latestPinnedConnections = login
         login.add(upstream)
-        former?.end()
+        previous?.end()
     }
 }

@@ -2,31 +2,31 @@ import HTTPWire
 
 /// The real client of a connection that has a PROXY header or comes from a trusted proxy.
 final class ClientOrigin: Sendable {
-    let introduction: ProxyProtocolHeader?
+    let proxyHeader: ProxyProtocolHeader?
     /// The client named in the PROXY header, or else the socket's peer.
     let peer: RequestClient
     /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
-    var isFrontItself: Bool { self.introduction.map { $0.route == nil } ?? false }
+    var isLocalCommand: Bool { self.proxyHeader.map { $0.endpoints == nil } ?? false }
     let peerText: String
 
     /// Returns nil for a direct connection from a client.
     ///
     /// `connected` is the socket's peer. `listener` supplies the trusted proxies.
-    init?(_ connected: RequestClient, introduction: ProxyProtocolHeader?, at listener: LoopListener) {
+    init?(_ connected: RequestClient, proxyHeader: ProxyProtocolHeader?, at listener: LoopListener) {
         var peer = connected
-        peer.trust = []
-        if let source = introduction?.route?.source {
+        peer.trustedHeaders = []
+        if let source = proxyHeader?.endpoints?.source {
             peer.address = source.address
             peer.port = source.port
         }
-        if introduction?.isSecure == true { peer.isSecure = true }
+        if proxyHeader?.isSecure == true { peer.isSecure = true }
         if !listener.settings.trustedProxies.isEmpty, listener.settings.trustedProxies.contains(peer.address) {
-            peer.trust = listener.settings.fieldTrust
+            peer.trustedHeaders = listener.settings.headerTrust
         }
         // A direct client that is not a trusted proxy needs only the socket address.
-        guard introduction != nil || !peer.trust.isEmpty else { return nil }
-        self.introduction = introduction
+        guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }
+        self.proxyHeader = proxyHeader
         self.peer = peer
-        self.peerText = peer.text
+        self.peerText = peer.addressString
     }
 }

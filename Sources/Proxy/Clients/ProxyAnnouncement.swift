@@ -12,7 +12,7 @@ struct OutboundProxyHeader {
 
     init(route: ProxyProtocolHeader.AddressPair?, version: ProxyProtocolHeader.Version) {
         self.route = route
-        self.header = ByteBuffer(bytes: ProxyProtocolHeader(route: route).bytes(version))
+        self.header = ByteBuffer(bytes: ProxyProtocolHeader(endpoints: route).bytes(version))
     }
 
     /// The header at the first call; nil afterwards.
@@ -22,11 +22,11 @@ struct OutboundProxyHeader {
 /// Tracks the pools that hold backend connections dedicated to the clients of one downstream connection.
 struct PerClientUpstreams {
     /// The maximum number of (client, pool) pairs with pooled connections.
-    private static let most = 64
+    private static let maxEntries = 64
 
     private var entries: [(pool: LoopPool, route: ProxyProtocolHeader.AddressPair)] = []
     /// Backend connections pinned by NTLM or similar authentication, if any.
-    var login: PinnedConnections?
+    var pinnedConnections: PinnedConnections?
 
     /// Notes that a pool may keep connections for a client.
     ///
@@ -34,18 +34,18 @@ struct PerClientUpstreams {
     /// connections kept for it are closed.
     mutating func remember(_ route: ProxyProtocolHeader.AddressPair, at pool: LoopPool) {
         if self.entries.contains(where: { $0.pool === pool && $0.route == route }) { return }
-        if self.entries.count >= Self.most {
+        if self.entries.count >= Self.maxEntries {
             let oldest = self.entries.removeFirst()
-            oldest.pool.dropAnnounced(route: oldest.route)
+            oldest.pool.closeDedicated(route: oldest.route)
         }
         self.entries.append((pool, route))
     }
 
     /// The client connection has ended: closes the backend connections that were kept for its clients.
-    mutating func drop() {
+    mutating func closeAll() {
         let entries = self.entries
         self.entries = []
-        for (pool, route) in entries { pool.dropAnnounced(route: route) }
-        self.login?.end()
+        for (pool, route) in entries { pool.closeDedicated(route: route) }
+        self.pinnedConnections?.end()
     }
 }

@@ -22,21 +22,21 @@ final class DatagramAcceptor: ConnectionAcceptor {
     static func start(
         _ bound: BoundListener,
         settings: UDPSessionSettings,
-        entrances: [ConnectionDispatcher],
-        alarm: AcceptErrorLogger
+        dispatchers: [ConnectionDispatcher],
+        errorLogger: AcceptErrorLogger
     ) async throws -> DatagramAcceptor {
         // All sockets are opened before any is used, since the kernel redistributes clients with each new one.
-        let sockets = try self.open(bound.socket, count: entrances.count)
+        let sockets = try self.open(bound.socket, count: dispatchers.count)
         var listeners: [DatagramListener] = []
-        for (entrance, socket) in zip(entrances, sockets) {
-            let begun = try await entrance.worker.eventLoop.submit {
-                entrance.worker.datagrams?.begin(
-                    entrance.listener,
+        for (dispatcher, socket) in zip(dispatchers, sockets) {
+            let begun = try await dispatcher.worker.eventLoop.submit {
+                dispatcher.worker.datagrams?.begin(
+                    dispatcher.listener,
                     settings: settings,
                     socket: socket,
                     isInherited: bound.socket.isInherited,
-                    on: entrance.worker,
-                    alarm: alarm
+                    on: dispatcher.worker,
+                    errorLogger: errorLogger
                 )
             }.get()
             if let begun { listeners.append(begun) }
@@ -73,7 +73,7 @@ final class DatagramAcceptor: ConnectionAcceptor {
     func close(settle: () async -> Void) async {
         for listener in self.listeners {
             try? await listener.worker.eventLoop.submit {
-                listener.leave(now: NIODeadline.now().uptimeNanoseconds)
+                listener.drain(now: NIODeadline.now().uptimeNanoseconds)
             }.get()
         }
     }

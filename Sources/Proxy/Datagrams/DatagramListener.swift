@@ -13,23 +13,23 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// The session idle timeout while the listener drains, in nanoseconds.
     ///
     /// It matches the time after which clients such as DNS resolvers retry.
-    private static let patience: UInt64 = 5_000_000_000
+    private static let drainIdleTimeout: UInt64 = 5_000_000_000
     /// Nanoseconds for which a session keeps using a responsive address that the backend no longer resolves to.
-    private static let movingTime: UInt64 = 90_000_000_000
+    private static let staleAddressGracePeriod: UInt64 = 90_000_000_000
     /// The maximum number of reads used to empty the socket's queue on close.
-    private static let lastCallsMax = 256
+    private static let maxFinalReads = 256
 
     unowned(unsafe) let worker: Worker
     unowned(unsafe) let datagrams: LoopDatagrams
     let listener: LoopListener
-    let outlet: DatagramReplySocket
+    let replySocket: DatagramReplySocket
     private let isInherited: Bool
-    private let alarm: AcceptErrorLogger
-    private let firstSettings: UDPSessionSettings
+    private let errorLogger: AcceptErrorLogger
+    private let initialSettings: UDPSessionSettings
     private var sessions: [DatagramPath: DatagramSession] = [:]
-    private var newcomers = UnverifiedSessionQueue()
+    private var unverifiedSessions = UnverifiedSessionQueue()
     /// Whether the listener is closing, so only backend responses are still forwarded.
-    private var isLeaving = false
+    private var isDraining = false
     private var isClosed = false
 
     /// Starts receiving datagrams from a socket, which belongs to the listener from then on.
@@ -40,27 +40,27 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         isInherited: Bool,
         on worker: Worker,
         datagrams: LoopDatagrams,
-        alarm: AcceptErrorLogger
+        errorLogger: AcceptErrorLogger
     ) {
         let address = ListeningSocket.boundAddress(of: socket)
         let isIPv6 = address?.protocol == .inet6
         self.worker = worker
         self.datagrams = datagrams
         self.listener = listener
-        self.outlet = DatagramReplySocket(socket: socket, isIPv6: isIPv6) { [listener] count in
-            listener.metrics.datagrams.lose(count, .toClient)
+        self.replySocket = DatagramReplySocket(socket: socket, isIPv6: isIPv6) { [listener] count in
+            listener.metrics.datagrams.countDropped(count, .toClient)
         }
         self.isInherited = isInherited
-        self.alarm = alarm
-        self.firstSettings = settings
+        self.errorLogger = errorLogger
+        self.initialSettings = settings
         super.init()
-        if address?.isUnspecified == true { DatagramSocket.tellLocalAddress(socket, isIPv6: isIPv6) }
-        if settings.responses == nil { DatagramSocket.joinDatagrams(socket) }
+        if address?.isUnspecified == true { DatagramSocket.enablePacketInfo(socket, isIPv6: isIPv6) }
+        if settings.responses == nil { DatagramSocket.enableGRO(socket) }
         _ = datagrams.loop.watch(socket, for: self, isShared: isInherited)
     }
 
     /// The settings of the last reload.
-    var settings: UDPSessionSettings { self.listener.settings.sessions ?? self.firstSettings }
+    var settings: UDPSessionSettings { self.listener.settings.sessions ?? self.initialSettings }
 
     /// The pool of a client's new sessions, as of the last reload; nil when no route matches.
     func pool(for client: RawSocketAddress) -> LoopPool? { self.settings.pool(for: client).map { self.listener.pools[$0] } }
@@ -76,48 +76,48 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// Receives and forwards client datagrams, and returns whether there were any.
     private func receive(now: UInt64) -> Bool {
         let batch = self.datagrams.batch
-        guard case .datagrams(let slots) = batch.receiveRequests(from: self.outlet.socket) else { return false }
+        guard case .datagrams(let slots) = batch.receiveRequests(from: self.replySocket.socket) else { return false }
         for slot in slots where !self.isClosed {
-            let remarks = batch.remarks(slot)
-            let arrival = batch.arrival(slot, remarks)
+            let control = batch.controlMessages(slot)
+            let arrival = batch.received(slot, control)
             self.listener.metrics.datagrams.requests.count(arrival)
-            let path = DatagramPath(client: batch.sender(slot), local: remarks.local)
+            let path = DatagramPath(client: batch.sender(slot), local: control.local)
             if let session = self.sessions[path] {
                 session.clientSent(slot, arrival, now: now)
             } else if let pool = self.pool(for: path.client) {
-                self.begin(path, with: arrival, pool: pool, now: now)?.clientSent(slot, arrival, now: now)
+                self.startSession(path, with: arrival, pool: pool, now: now)?.clientSent(slot, arrival, now: now)
             } else {
-                self.lose(arrival.count, .noRoute)
+                self.countDropped(arrival.count, .noRoute)
             }
         }
-        batch.makeReady(slots)
+        batch.reset(slots)
         return true
     }
 
     /// Creates a session for a new client.
     ///
     /// Returns nil and drops the datagrams if a limit is reached.
-    private func begin(
+    private func startSession(
         _ path: DatagramPath,
         with arrival: ReceivedDatagrams,
         pool: LoopPool,
         now: UInt64
     ) -> DatagramSession? {
-        var counted: ClientConnectionSlot?
-        switch self.enter(path.client.address, arrival, now: now) {
-        case .free: break
-        case .counted(let connection): counted = connection
-        case .refused: return nil
+        var clientSlot: ClientConnectionSlot?
+        switch self.admit(path.client.address, arrival, now: now) {
+        case .unlimited: break
+        case .counted(let connection): clientSlot = connection
+        case .rejected: return nil
         }
         guard self.makeRoom(now: now) else {
-            counted?.leave()
-            self.lose(arrival.count, .sessionLimit)
+            clientSlot?.release()
+            self.countDropped(arrival.count, .sessionLimit)
             return nil
         }
         let session = DatagramSession(path, pool: pool, listener: self, now: now)
-        session.counted = counted
+        session.clientSlot = clientSlot
         self.sessions[path] = session
-        self.newcomers.append(session)
+        self.unverifiedSessions.append(session)
         self.worker.exchangeCount += 1
         self.listener.metrics.connections += 1
         self.listener.metrics.accepted &+= 1
@@ -127,37 +127,37 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// Evicts the oldest unverified session if the limit is reached, and returns whether a new session fits.
     private func makeRoom(now: UInt64) -> Bool {
         guard self.sessions.count >= max(1, self.settings.limit / self.worker.loopCount) else { return true }
-        guard let oldest = self.newcomers.first else { return false }
+        guard let oldest = self.unverifiedSessions.first else { return false }
         oldest.end(.replaced, now: now)
         // A listener that is closing ends with its last session.
         return !self.isClosed
     }
 
-    func lose(_ count: Int, _ loss: DatagramDropReason) { self.listener.metrics.datagrams.lose(count, loss) }
+    func countDropped(_ count: Int, _ loss: DatagramDropReason) { self.listener.metrics.datagrams.countDropped(count, loss) }
 
-    func answered(_ arrival: ReceivedDatagrams) { self.listener.metrics.datagrams.answers.count(arrival) }
+    func countResponses(_ arrival: ReceivedDatagrams) { self.listener.metrics.datagrams.responses.count(arrival) }
 
     // MARK: Sessions
 
-    func arm(_ session: DatagramSession, now: UInt64) {
+    func resetIdleTimer(_ session: DatagramSession, now: UInt64) {
         let silence = self.settings.idleTimeout
-        self.worker.timers.set(session, now: now, after: self.isLeaving ? min(silence, Self.patience) : silence)
+        self.worker.timers.set(session, now: now, after: self.isDraining ? min(silence, Self.drainIdleTimeout) : silence)
     }
 
     /// Protects a session from eviction once its source address is known not to be spoofed.
-    func becameProven(_ session: DatagramSession) { self.newcomers.remove(session) }
+    func markVerified(_ session: DatagramSession) { self.unverifiedSessions.remove(session) }
 
     /// Removes a finished session.
-    func ended(_ session: DatagramSession, _ end: UDPSessionEndReason) {
+    func sessionEnded(_ session: DatagramSession, _ end: UDPSessionEndReason) {
         self.worker.timers.remove(session)
-        self.newcomers.remove(session)
-        self.datagrams.loop.keepForThisTurn(session)
+        self.unverifiedSessions.remove(session)
+        self.datagrams.loop.retainForIteration(session)
         self.sessions[session.path] = nil
-        session.counted?.leave()
+        session.clientSlot?.release()
         self.worker.exchangeCount -= 1
         self.listener.metrics.connections -= 1
         self.listener.metrics.datagrams.countEnd(end)
-        self.closeIfOver()
+        self.closeIfDrained()
     }
 
     /// Handles a DNS change: sessions at a removed address move with their client's next datagram.
@@ -166,8 +166,8 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// addresses.
     func backendMoved(_ backend: SharedBackend, now: UInt64) {
         for session in self.sessions.values where session.upstream >= 0 && session.backend?.shared === backend {
-            if let address = session.address, !backend.isStill(at: address) {
-                session.leavesAt = min(session.leavesAt, now &+ Self.movingTime)
+            if let address = session.address, !backend.isResolved(at: address) {
+                session.addressExpiry = min(session.addressExpiry, now &+ Self.staleAddressGracePeriod)
             }
         }
     }
@@ -178,7 +178,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         guard IOError.exhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno) else {
             return false
         }
-        self.alarm.failed(IOError(errnoCode: failure.errno, reason: "opening a UDP session socket"))
+        self.errorLogger.failed(IOError(errnoCode: failure.errno, reason: "opening a UDP session socket"))
         return true
     }
 
@@ -188,25 +188,25 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     ///
     /// On shutdown this applies only if each datagram is an independent request. Longer sessions would break, so they
     /// continue until they are idle or the drain ends.
-    func leave(now: UInt64) {
-        guard !self.isLeaving, !self.isClosed else { return }
+    func drain(now: UInt64) {
+        guard !self.isDraining, !self.isClosed else { return }
         if self.worker.isDraining, self.settings.responses == nil { return }
         if self.isInherited {
-            self.datagrams.loop.unwatch(self.outlet.socket)
-        } else if !DatagramSocket.withdraw(self.outlet.socket) {
+            self.datagrams.loop.unwatch(self.replySocket.socket)
+        } else if !DatagramSocket.stopReceiving(self.replySocket.socket) {
             self.close(now: now)
             return
         }
         // No other socket gets the datagrams that the kernel has queued here already, or has woken this loop for.
         var calls = 0
-        while calls < Self.lastCallsMax, self.receive(now: now) { calls += 1 }
-        self.isLeaving = true
-        for session in self.sessions.values { self.arm(session, now: now) }
-        self.closeIfOver()
+        while calls < Self.maxFinalReads, self.receive(now: now) { calls += 1 }
+        self.isDraining = true
+        for session in self.sessions.values { self.resetIdleTimer(session, now: now) }
+        self.closeIfDrained()
     }
 
-    private func closeIfOver() {
-        if self.isLeaving, self.sessions.isEmpty { self.close(now: 0) }
+    private func closeIfDrained() {
+        if self.isDraining, self.sessions.isEmpty { self.close(now: 0) }
     }
 
     /// Ends all sessions and closes the socket.
@@ -217,8 +217,8 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         // Flush the responses received in this event loop iteration.
         self.datagrams.batch.flush()
         // An inherited socket stays open in other processes, so closing it here would not remove it from this loop's epoll set.
-        self.datagrams.loop.unwatch(self.outlet.socket)
-        Glibc.close(self.outlet.socket)
+        self.datagrams.loop.unwatch(self.replySocket.socket)
+        Glibc.close(self.replySocket.socket)
         self.datagrams.remove(self)
     }
 }
@@ -226,16 +226,16 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
 /// Per-client limits.
 extension DatagramListener {
     /// Checks whether a client may start a session, and counts its datagrams as dropped if not.
-    private func enter(_ client: IPAddress?, _ arrival: ReceivedDatagrams, now: UInt64) -> LimitOutcome {
-        if self.listener.turnsAway(client) {
-            self.lose(arrival.count, .turnedAway)
-            return .refused(.notAccepted)
+    private func admit(_ client: IPAddress?, _ arrival: ReceivedDatagrams, now: UInt64) -> LimitOutcome {
+        if self.listener.rejects(client) {
+            self.countDropped(arrival.count, .turnedAway)
+            return .rejected(.notAccepted)
         }
-        guard let limits = self.listener.settings.arrivalLimits else { return .free }
-        let outcome = limits.enter(client, now: now)
-        if case .refused(let reason) = outcome {
-            self.lose(arrival.count, reason == .rateLimited ? .rateLimited : .clientLimit)
-            self.worker.refused.add(reason, by: client, at: self.listener.name)
+        guard let limits = self.listener.settings.arrivalLimits else { return .unlimited }
+        let outcome = limits.admit(client, now: now)
+        if case .rejected(let reason) = outcome {
+            self.countDropped(arrival.count, reason == .rateLimited ? .rateLimited : .clientLimit)
+            self.worker.rejectedClients.add(reason, by: client, at: self.listener.name)
         }
         return outcome
     }

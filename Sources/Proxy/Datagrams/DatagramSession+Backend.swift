@@ -13,7 +13,7 @@ extension DatagramSession {
         /// The value is the errno, or 0 on success.
         case sent(CInt)
         /// No backend is available.
-        case nowhere(UDPSessionEndReason)
+        case undeliverable(UDPSessionEndReason)
     }
 
     /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
@@ -21,30 +21,30 @@ extension DatagramSession {
     /// `mayRepeat` allows failed backends to be retried when no other is left. `send` writes to the given socket.
     func deliver(mayRepeat: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
         for _ in 0...TriedIndices.capacity {
-            if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) { return .nowhere(end) }
+            if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) { return .undeliverable(end) }
             // An ICMP error refers to an earlier datagram; this one has not been sent.
             let code = send(self.upstream)
-            guard DatagramSocket.isOutOfReach(code) else { return .sent(code) }
-            self.refused(code, now: now)
+            guard DatagramSocket.isUnreachable(code) else { return .sent(code) }
+            self.handleUnreachable(code, now: now)
         }
-        return .nowhere(.noBackend)
+        return .undeliverable(.noBackend)
     }
 
     /// Handles an unreachable backend by resending the first datagram to another, if it has had no response yet.
     ///
     /// `code` is the errno.
     func backendRefused(_ code: CInt, now: UInt64) {
-        let mayGoOn = self.refused(code, now: now)
-        guard let datagram = self.unanswered else { return }
+        let mayGoOn = self.handleUnreachable(code, now: now)
+        guard let datagram = self.retryDatagram else { return }
         let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
-        var delivery = Delivery.nowhere(.noBackend)
+        var delivery = Delivery.undeliverable(.noBackend)
         if mayGoOn {
             delivery = self.deliver(mayRepeat: false, now: now) { socket in
                 Glibc.send(socket, datagram, datagram.count, flags) < 0 ? errno : 0
             }
         }
-        if case .nowhere(let end) = delivery {
-            self.listener.lose(1, .noBackend)
+        if case .undeliverable(let end) = delivery {
+            self.listener.countDropped(1, .noBackend)
             self.end(end, now: now)
         }
     }
@@ -53,21 +53,21 @@ extension DatagramSession {
     ///
     /// Returns false if too many backends have failed and the datagram should be dropped.
     @discardableResult
-    private func refused(_ code: CInt, now: UInt64) -> Bool {
+    private func handleUnreachable(_ code: CInt, now: UInt64) -> Bool {
         guard let backend = self.backend else { return false }
         let shared = backend.shared
         if let address = self.address { shared.failed(at: address) }
-        self.refusals += 1
-        guard self.refusals >= min(AddressFailover.most, shared.addresses.count) else {
-            self.leaveBackend(now: now)
+        self.failedAddressCount += 1
+        guard self.failedAddressCount >= min(AddressFailover.addressesMax, shared.addresses.count) else {
+            self.releaseBackend(now: now)
             return true
         }
         let reason: LocalResponseReason = code == ECONNREFUSED ? .connectionRefused : .backendUnreachable
-        shared.reachFailed(now: now)
+        shared.reportUnreachable(now: now)
         self.pool.recordFailure(reason, backend: backend)
         backend.counts.retries &+= 1
         self.retries += 1
-        self.leaveBackend(now: now)
+        self.releaseBackend(now: now)
         return self.tried.insert(backend)
     }
 
@@ -75,14 +75,14 @@ extension DatagramSession {
     ///
     /// A removed backend gets no more datagrams. A draining or zero-weight backend keeps the sessions that it responds
     /// to.
-    func reviewBackend(now: UInt64) {
+    func revalidateBackend(now: UInt64) {
         // If a reload removed the client's route, keep the current pool.
         let pool = self.listener.pool(for: self.path.client) ?? self.pool
         if pool !== self.pool { self.move(to: pool, now: now) }
         guard self.upstream >= 0, let backend = self.backend else { return }
-        let isSilent = self.course.isBackendSilent(now: now)
-        let isOver = backend.index.map { pool.present.endsSession(at: $0, isSilent: isSilent) } ?? true
-        if isOver || self.isAddressOld(of: backend, isSilent: isSilent, now: now) { self.leaveBackend(now: now) }
+        let isSilent = self.progress.isBackendSilent(now: now)
+        let isOver = backend.index.map { pool.currentSnapshot.endsSession(at: $0, isSilent: isSilent) } ?? true
+        if isOver || self.isAddressStale(of: backend, isSilent: isSilent, now: now) { self.releaseBackend(now: now) }
     }
 
     /// Moves the session to another pool, keeping the backend if that pool has it too.
@@ -92,7 +92,7 @@ extension DatagramSession {
             self.lease?.move(to: pool, same)
             self.backend = same
         } else {
-            self.leaveBackend(now: now)
+            self.releaseBackend(now: now)
             self.backend = nil
         }
         self.pool = pool
@@ -100,17 +100,17 @@ extension DatagramSession {
     }
 
     /// Whether the address has left DNS and is either silent or past its grace period.
-    private func isAddressOld(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
-        guard self.leavesAt < .max, isSilent || now >= self.leavesAt, let address = self.address else { return false }
-        self.leavesAt = .max
-        return !backend.shared.isStill(at: address)
+    private func isAddressStale(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
+        guard self.addressExpiry < .max, isSilent || now >= self.addressExpiry, let address = self.address else { return false }
+        self.addressExpiry = .max
+        return !backend.shared.isResolved(at: address)
     }
 
     /// Closes the backend socket and releases the lease, if any.
-    func leaveBackend(now: UInt64) {
-        self.leavesAt = .max
+    func releaseBackend(now: UInt64) {
+        self.addressExpiry = .max
         guard self.upstream >= 0 else { return }
-        self.course.leftBackend()
+        self.progress.leftBackend()
         self.listener.datagrams.loop.close(self.upstream)
         self.upstream = -1
         _ = self.lease.take()
@@ -122,10 +122,10 @@ extension DatagramSession {
     private func findBackend(mayRepeat: Bool, now: UInt64) -> UDPSessionEndReason? {
         var mayRepeat = mayRepeat && !self.tried.isEmpty
         while true {
-            switch self.pool.acquire(key: self.key, tried: self.tried, now: now) {
+            switch self.pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
             case .backend(let lease):
                 let backend = lease.backend
-                if self.backend !== backend { self.refusals = 0 }
+                if self.backend !== backend { self.failedAddressCount = 0 }
                 self.backend = backend
                 do throws(DatagramSocket.Failure) {
                     try self.connect(backend)
@@ -152,7 +152,7 @@ extension DatagramSession {
     private func connect(_ backend: LoopBackend) throws(DatagramSocket.Failure) {
         let shared = backend.shared
         var failure: DatagramSocket.Failure?
-        for address in shared.addresses.prefix(AddressFailover.most) {
+        for address in shared.addresses.prefix(AddressFailover.addressesMax) {
             do throws(DatagramSocket.Failure) {
                 try self.connect(to: address)
                 shared.use(address)
@@ -176,13 +176,13 @@ extension DatagramSession {
             close(socket)
             throw failure
         }
-        if self.listener.settings.responses == nil { DatagramSocket.joinDatagrams(socket) }
+        if self.listener.settings.responses == nil { DatagramSocket.enableGRO(socket) }
         self.upstream = socket
         self.address = address
     }
 
     /// The key for hash algorithms: the client's address, whatever the pool's `hash_key` is, since a datagram has nothing else.
-    private var key: UInt64 {
+    private var hashKey: UInt64 {
         if case .none = self.pool.settings.hashKey { 0 } else { HashKeySource.clientKey(self.path.client.address) }
     }
 }

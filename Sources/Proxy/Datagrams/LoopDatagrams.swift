@@ -29,7 +29,7 @@ final class LoopDatagrams {
         socket: CInt,
         isInherited: Bool,
         on worker: Worker,
-        alarm: AcceptErrorLogger
+        errorLogger: AcceptErrorLogger
     ) -> DatagramListener {
         let begun = DatagramListener(
             listener,
@@ -38,7 +38,7 @@ final class LoopDatagrams {
             isInherited: isInherited,
             on: worker,
             datagrams: self,
-            alarm: alarm
+            errorLogger: errorLogger
         )
         self.listeners.append(begun)
         return begun
@@ -46,14 +46,14 @@ final class LoopDatagrams {
 
     /// Forgets a listener that is closed.
     func remove(_ listener: DatagramListener) {
-        self.loop.keepForThisTurn(listener)
+        self.loop.retainForIteration(listener)
         self.listeners.removeAll { $0 === listener }
     }
 
     func add(_ endpoint: QUICEndpoint) { self.endpoints.append(endpoint) }
 
     func remove(_ endpoint: QUICEndpoint) {
-        self.loop.keepForThisTurn(endpoint)
+        self.loop.retainForIteration(endpoint)
         self.endpoints.removeAll { $0 === endpoint }
     }
 

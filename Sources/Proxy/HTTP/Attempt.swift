@@ -9,7 +9,7 @@ struct Attempt: ~Copyable {
     /// The backend connection, set when connecting starts and nil once it closes.
     var connection: UpstreamHandler?
     /// When the request or its last byte was sent, in monotonic nanoseconds; 0 until then.
-    var sent: UInt64 = 0
+    var sentAt: UInt64 = 0
     /// Whether bytes for the backend wait for a flush.
     var needsFlush = false
     /// Buffered response bytes that form an incomplete head or line.
@@ -46,8 +46,8 @@ struct Attempt: ~Copyable {
     /// Ends the attempt and discards its response, so that the connection can be reused.
     ///
     /// `rest` is the data already received after `head`.
-    consuming func leave(_ head: ResponseHead, rest: ByteBuffer, now: UInt64) {
+    consuming func discardResponse(_ head: ResponseHead, rest: ByteBuffer, now: UInt64) {
         guard let connection = self.connection else { return }
-        connection.leave(ResponseDrainer(head), rest: rest, self.lease, now: now)
+        connection.discardResponse(ResponseDrainer(head), rest: rest, self.lease, now: now)
     }
 }

@@ -13,8 +13,8 @@ extension ClientConnection {
         guard !self.isGone else { return }
         self.closing = .writing
         // The unused bytes belong to a request body whose end has to be found.
-        if let bytes = self.input.bytes.take(), self.unwantedInput != nil { self.discard(bytes) }
-        self.arm(.closing, now: now, after: self.listener.settings.idleTimeout)
+        if let bytes = self.input.bytes.take(), self.lingeringInput != nil { self.discard(bytes) }
+        self.setDeadline(.closing, now: now, after: self.listener.settings.idleTimeout)
         if self.stream == nil, linger || self.tls != nil, !self.input.isClosed {
             // A TLS client always sends more: its own close_notify alert.
             self.endOutput()
@@ -30,26 +30,26 @@ extension ClientConnection {
         guard self.closing == .writing else { return }
         self.closing = .lingering
         let now = self.worker.now
-        self.arm(.closing, now: now, after: self.unwantedInput?.pause ?? LingeringInput.lingerTime)
-        self.unwantedInput?.waitBegan(now: now)
+        self.setDeadline(.closing, now: now, after: self.lingeringInput?.timeout ?? LingeringInput.lingerTime)
+        self.lingeringInput?.waitBegan(now: now)
     }
 
     /// Discards input received after the last response.
     func discard(_ bytes: ByteBuffer) {
-        let input = self.unwantedInput ?? LingeringInput()
-        self.unwantedInput = input
-        let (now, wasBody) = (self.worker.now, input.isBody)
+        let input = self.lingeringInput ?? LingeringInput()
+        self.lingeringInput = input
+        let (now, wasBody) = (self.worker.now, input.expectsBody)
         guard input.discard(bytes, now: now) else {
             self.closeNow()
             return
         }
         // Some clients read the response only after sending the whole request, so restart the timeout.
-        if self.closing == .lingering, wasBody { self.arm(.closing, now: now, after: input.pause) }
+        if self.closing == .lingering, wasBody { self.setDeadline(.closing, now: now, after: input.timeout) }
     }
 
     /// Closes the connection immediately, even in the middle of a response.
     func abort(_ reason: LocalResponseReason) {
-        if let exchange = self.exchange { exchange.abort(reason, now: self.worker.now) } else { self.cutOff() }
+        if let exchange = self.exchange { exchange.abort(reason, now: self.worker.now) } else { self.flushAndClose() }
     }
 
     /// Flushes pending writes and closes the connection.
@@ -57,14 +57,14 @@ extension ClientConnection {
     /// - Parameters:
     ///   - isPartial: Whether the response is truncated.
     ///   - byReset: Whether to send a reset, so that the client cannot mistake a truncated response for a complete one.
-    func cutOff(isPartial: Bool = false, byReset: Bool = false) {
+    func flushAndClose(isPartial: Bool = false, byReset: Bool = false) {
         self.flush()
         if byReset { self.connection?.reset() } else { self.closeNow(isOrderly: !isPartial) }
     }
 
     /// Closes the connection if it has been idle between requests for at least the given time.
-    func closeIfQuiet(for quiet: UInt64, now: UInt64) {
-        guard self.exchange == nil, self.closing == .no, self.input.bytes == nil, now &- self.idleSince >= quiet,
+    func closeIfIdle(for idleTime: UInt64, now: UInt64) {
+        guard self.exchange == nil, self.closing == .no, self.input.bytes == nil, now &- self.idleSince >= idleTime,
             self.stream == nil, self.queuedBytes == 0
         else { return }
         self.closeNow()

@@ -9,8 +9,8 @@ extension ClientConnection: ConnectionDelegate {
     /// Starts serving requests on a connection.
     func begin(on connection: Connection) {
         self.connection = connection
-        connection.user = self
-        self.meetClient(connection)
+        connection.delegate = self
+        self.identifyPeer(connection)
         if self.stream == nil {
             self.listener.metrics.connections += 1
             self.listener.metrics.accepted &+= 1
@@ -19,26 +19,26 @@ extension ClientConnection: ConnectionDelegate {
         let now = self.worker.now
         self.idleSince = now
         // The header timeout also applies to a client that sends nothing.
-        self.arm(.nextRequest, now: now, after: self.listener.settings.headTimeout)
+        self.setDeadline(.nextRequest, now: now, after: self.listener.settings.headTimeout)
         // With the PROXY protocol, the handshake starts after that header.
-        if let tls = self.tls, !self.awaitsIntroduction { self.beginHandshake(tls, now: now) }
+        if let tls = self.tls, !self.expectsProxyHeader { self.beginHandshake(tls, now: now) }
     }
 
-    func connected() { self.readOn() }
+    func connected() { self.readMore() }
 
-    func secured(_ agreed: String?) { self.handshakeEnded(agreed) }
+    func tlsEstablished(_ agreed: String?) { self.handshakeCompleted(agreed) }
 
-    func told(_ event: Any) {
+    func userEventTriggered(_ event: Any) {
         switch event {
-        case let header as ProxyProtocolHeader: self.clientIntroduced(header)
-        case let fault as DownstreamStream.MalformedRequest: self.streamFailed(fault)
+        case let header as ProxyProtocolHeader: self.proxyHeaderReceived(header)
+        case let failure as DownstreamStream.MalformedRequest: self.streamFailed(failure)
         default: break
         }
     }
 
     func readEnded() {
         self.exchange?.flushBackend()
-        self.readOn()
+        self.readMore()
     }
 
     func inputEnded() { self.inputClosed() }
@@ -51,13 +51,13 @@ extension ClientConnection: ConnectionDelegate {
     }
 
     func connectionEnded(_ error: (any Error)?) {
-        self.forgetHandshake(after: error)
+        self.cancelHandshake(after: error)
         self.connection = nil
         self.worker.timers.remove(self)
         self.worker.remove(self)
         if self.stream == nil { self.listener.metrics.connections -= 1 }
         self.exchange?.clientGone(now: self.worker.now)
-        self.announced.drop()
+        self.perClientUpstreams.closeAll()
     }
 
     // MARK: Calls to the connection
@@ -66,7 +66,7 @@ extension ClientConnection: ConnectionDelegate {
 
     func send(_ bytes: ByteBuffer) {
         self.connection?.send(bytes)
-        self.lookAtRoom()
+        self.updateWritability()
     }
 
     /// Queues bytes until the next flush.
@@ -75,27 +75,27 @@ extension ClientConnection: ConnectionDelegate {
     /// Sends as much of a file range as the connection accepts.
     func send(_ file: OpenFile, _ part: Range<Int>) -> Connection.SendFileResult {
         let sending = self.connection?.send(file, part) ?? .full
-        self.lookAtRoom()
+        self.updateWritability()
         return sending
     }
 
     func flush() {
         self.connection?.flush()
-        self.lookAtRoom()
+        self.updateWritability()
     }
 
-    private func lookAtRoom() {
+    private func updateWritability() {
         if self.isWritable, self.connection?.isWritable == false { self.writabilityChanged(false) }
     }
 
     /// Handles a malformed request or body on an HTTP/2 or HTTP/3 stream.
-    func streamFailed(_ fault: DownstreamStream.MalformedRequest) {
+    func streamFailed(_ failure: DownstreamStream.MalformedRequest) {
         guard self.closing == .no else { return }
         self.input.bytes = nil
         if let exchange = self.exchange {
-            exchange.giveUp(.malformedBody, now: self.worker.now)
+            exchange.fail(.malformedBody, now: self.worker.now)
         } else {
-            self.refuse(fault.reason, now: self.worker.now)
+            self.reject(failure.reason, now: self.worker.now)
         }
     }
 

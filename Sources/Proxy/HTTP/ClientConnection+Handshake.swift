@@ -12,28 +12,28 @@ extension ClientConnection {
     /// Records the peer's address.
     ///
     /// A stream inherits it from its connection.
-    func meetClient(_ bytes: Connection) {
+    func identifyPeer(_ bytes: Connection) {
         if let peer = self.stream?.peer {
             self.origin = peer.origin
             self.client = peer.client
             self.clientAddress = peer.clientAddress
         } else {
-            let place = bytes.remotePlace
-            self.client = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: self.isSecure)
-            if self.listener.settings.looksAtPeers { self.setOrigin(introduction: nil) }
-            self.clientAddress = self.client.text
+            let remote = bytes.remoteEndpoint
+            self.client = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: self.isSecure)
+            if self.listener.settings.hasProxyPeers { self.setOrigin(proxyHeader: nil) }
+            self.clientAddress = self.client.addressString
         }
     }
 
     /// Takes the client's address from the PROXY header, and starts the TLS handshake that follows it.
-    func clientIntroduced(_ header: ProxyProtocolHeader) {
+    func proxyHeaderReceived(_ header: ProxyProtocolHeader) {
         if let tls = self.tls { self.beginHandshake(tls, now: self.worker.now) }
-        self.setOrigin(introduction: header)
-        self.clientAddress = self.client.text
+        self.setOrigin(proxyHeader: header)
+        self.clientAddress = self.client.addressString
     }
 
-    private func setOrigin(introduction: ProxyProtocolHeader?) {
-        self.origin = ClientOrigin(self.client, introduction: introduction, at: self.listener)
+    private func setOrigin(proxyHeader: ProxyProtocolHeader?) {
+        self.origin = ClientOrigin(self.client, proxyHeader: proxyHeader, at: self.listener)
         if let origin = self.origin { self.client = origin.peer }
     }
 
@@ -42,32 +42,32 @@ extension ClientConnection {
     /// Starts the TLS handshake and its timeout.
     func beginHandshake(_ tls: ClientTLS, now: UInt64) {
         self.listener.beginHandshake(tls, of: self, loops: self.worker.loopCount)
-        self.arm(.handshake, now: now, after: self.listener.settings.handshakes.timeout)
+        self.setDeadline(.handshake, now: now, after: self.listener.settings.handshakes.timeout)
     }
 
     /// Cleans up any handshake in progress when the connection closes.
-    func forgetHandshake(after error: (any Error)?) {
+    func cancelHandshake(after error: (any Error)?) {
         guard let tls = self.tls else { return }
-        if let error { self.endHandshake(HandshakeFailure(error)) }
+        if let error { self.failHandshake(HandshakeFailure(error)) }
         self.listener.handshakes.remove(tls)
     }
 
     /// Starts serving requests with the protocol negotiated by ALPN.
-    func handshakeEnded(_ agreed: String?) {
+    func handshakeCompleted(_ negotiatedProtocol: String?) {
         guard let tls = self.tls, !tls.isEstablished else { return }
         guard tls.establish(at: self.listener) else {
-            self.endHandshake(.clientCertificate)
+            self.failHandshake(.clientCertificate)
             return
         }
         self.listener.handshakes.remove(tls)
         self.listener.metrics.handshakes &+= 1
         let now = self.worker.now
         self.idleSince = now
-        self.arm(.nextRequest, now: now, after: self.listener.settings.headTimeout)
-        if agreed == "h2" { HTTP2Handover.change(self) }
+        self.setDeadline(.nextRequest, now: now, after: self.listener.settings.headTimeout)
+        if negotiatedProtocol == "h2" { HTTP2Handover.switchToHTTP2(self) }
     }
 
-    func endHandshake(_ failure: HandshakeFailure) {
+    func failHandshake(_ failure: HandshakeFailure) {
         guard let tls = self.tls, !tls.isEstablished else { return }
         if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
         self.listener.handshakes.remove(tls)
@@ -82,7 +82,7 @@ extension ClientTLS {
     ///
     /// - Returns: False if the client certificate is expired or revoked.
     fileprivate func establish(at listener: LoopListener) -> Bool {
-        if listener.settings.asksForCertificates, let certificate = self.handler.peerCertificate,
+        if listener.settings.requestsClientCertificates, let certificate = self.handler.peerCertificate,
             let tls = listener.settings.tls
         {
             guard tls.accepts(certificate, at: Int(time(nil))) else { return false }

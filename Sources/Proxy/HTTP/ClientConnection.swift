@@ -44,15 +44,15 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         /// Whether the client has half-closed the connection.
         var isClosed = false
         /// Guards against reentrant processing.
-        fileprivate var isInUse = false
+        fileprivate var isProcessing = false
         /// Whether reads are paused by back-pressure.
-        fileprivate var isReadHeld = false
+        fileprivate var isReadPaused = false
     }
 
     private enum HeadResult {
         case incomplete
         case began(length: Int, RequestDestination)
-        case refused(LocalResponseReason)
+        case rejected(LocalResponseReason)
     }
 
     let worker: Worker
@@ -66,7 +66,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// See ``client`` for the original client's scheme.
     let isSecure: Bool
     /// Whether the connection begins with a PROXY header.
-    let awaitsIntroduction: Bool
+    let expectsProxyHeader: Bool
     /// The listener's client CA generation at the time the connection was accepted.
     let trustGeneration: UInt32
 
@@ -75,7 +75,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     var input = Input()
     /// The exchange in progress, or nil between requests.
     private(set) var exchange: Exchange?
-    private(set) var hasServed = false
+    private(set) var hasServedRequest = false
     /// Whether the next request waits for the previous backend connection to return to the pool.
     private var awaitsBackend = false
     /// The transport's writability, cached because querying the channel is slower.
@@ -87,16 +87,16 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Set if the connection has a PROXY header or comes from a trusted proxy.
     var origin: ClientOrigin?
     /// The backend connections dedicated to this connection's clients.
-    var announced = PerClientUpstreams()
+    var perClientUpstreams = PerClientUpstreams()
 
     var closing = Closing.no
     /// Discards input after the last response; nil until then.
-    var unwantedInput: LingeringInput?
-    private(set) var purpose = DeadlinePurpose.nextRequest
+    var lingeringInput: LingeringInput?
+    private(set) var deadlinePurpose = DeadlinePurpose.nextRequest
     /// When the connection became idle, in monotonic nanoseconds.
     var idleSince: UInt64 = 0
     /// The bytes still queued for a slow client at the last check, or -1 before the first check.
-    var untakenBytes = -1
+    var unsentBytes = -1
 
     // Links of the worker's list of connections.
     var nextConnection: ClientConnection?
@@ -106,7 +106,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         worker: Worker,
         listener: LoopListener,
         tls: ClientTLS? = nil,
-        awaitsIntroduction: Bool = false,
+        expectsProxyHeader: Bool = false,
         stream: DownstreamStream? = nil
     ) {
         self.worker = worker
@@ -114,7 +114,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.tls = tls
         self.stream = stream
         self.isSecure = tls != nil || stream?.peer.tls != nil
-        self.awaitsIntroduction = awaitsIntroduction
+        self.expectsProxyHeader = expectsProxyHeader
         self.trustGeneration = stream?.peer.trustGeneration ?? listener.trustGeneration
     }
 
@@ -142,26 +142,26 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
             self.input.bytes?.discardReadBytes()
             self.input.bytes?.writeBuffer(&bytes)
         }
-        if !self.input.isStalled { self.useInput() }
+        if !self.input.isStalled { self.processInput() }
     }
 
     /// Processes as much buffered input as possible.
-    func useInput() {
+    func processInput() {
         // Not reentrant: a local response ends its exchange inside this loop, which then handles the next request.
-        guard !self.input.isInUse else { return }
-        self.input.isInUse = true
-        defer { self.input.isInUse = false }
+        guard !self.input.isProcessing else { return }
+        self.input.isProcessing = true
+        defer { self.input.isProcessing = false }
         while self.closing == .no, let available = self.input.bytes?.readableBytes, available > 0 {
-            guard self.exchange?.useInput() ?? self.beginRequest() else { break }
+            guard self.exchange?.processInput() ?? self.beginRequest() else { break }
         }
         if self.closing == .no, self.input.isClosed { self.inputClosed() }
     }
 
     /// Resumes processing after a stall.
-    func useStalledInput() {
+    func processStalledInput() {
         self.input.isStalled = false
-        self.useInput()
-        if !self.input.isInUse { self.exchange?.flushBackend() }
+        self.processInput()
+        if !self.input.isProcessing { self.exchange?.flushBackend() }
         self.resumeReading()
     }
 
@@ -169,9 +169,9 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     func backendAttached() {
         if self.input.isStalled, self.exchange?.machine.request == .receivingBody {
             self.input.isStalled = false
-            self.useInput()
+            self.processInput()
         }
-        guard !self.input.isInUse else { return }
+        guard !self.input.isProcessing else { return }
         self.exchange?.flushBackend()
         self.resumeReading()
     }
@@ -184,7 +184,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         }
         guard var bytes = self.input.bytes.take() else { return false }
         let now = self.worker.now
-        switch bytes.withUnsafeReadableBytes({ self.useHead($0, now: now) }) {
+        switch bytes.withUnsafeReadableBytes({ self.parseHead($0, now: now) }) {
         case .incomplete:
             // Ignore the empty lines that some clients send after a body (RFC 9112 section 2.2).
             if bytes.isEmptyLines {
@@ -192,11 +192,11 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
                 return false
             }
             self.input.bytes = bytes
-            if self.purpose != .head { self.arm(.head, now: now, after: self.listener.settings.headTimeout) }
+            if self.deadlinePurpose != .head { self.setDeadline(.head, now: now, after: self.listener.settings.headTimeout) }
             return false
-        case .refused(let reason):
+        case .rejected(let reason):
             self.input.bytes = bytes
-            if !HTTP2Handover.isSeen(by: self) { self.refuse(reason, bytes, now: now) }
+            if !HTTP2Handover.detectPreface(on: self) { self.reject(reason, bytes, now: now) }
             return false
         case .began(let length, let destination):
             bytes.moveReaderIndex(forwardBy: length)
@@ -207,12 +207,12 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         }
     }
 
-    private func useHead(_ raw: UnsafeRawBufferPointer, now: UInt64) -> HeadResult {
+    private func parseHead(_ raw: UnsafeRawBufferPointer, now: UInt64) -> HeadResult {
         let limits = self.listener.settings.headLimits
         guard self.input.progress.mayBeComplete(raw, limits: limits) else { return .incomplete }
         switch self.worker.parser.parseRequest(raw, limits: limits) {
         case .incomplete: return .incomplete
-        case .failed(let error): return .refused(LocalResponseReason(error))
+        case .failed(let error): return .rejected(LocalResponseReason(error))
         case .complete(let length):
             return .began(length: length, self.takeExchange().begin(raw, now: now))
         }
@@ -221,35 +221,35 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Rejects an invalid request.
     ///
     /// `head` is whatever was received of it.
-    func refuse(_ reason: LocalResponseReason, _ head: ByteBuffer = ByteBuffer(), now: UInt64) {
-        self.takeExchange().refuse(reason, head, now: now)
+    func reject(_ reason: LocalResponseReason, _ head: ByteBuffer = ByteBuffer(), now: UInt64) {
+        self.takeExchange().reject(reason, head, now: now)
     }
 
     private func takeExchange() -> Exchange {
         let exchange = self.worker.takeExchange(for: self)
         self.exchange = exchange
-        self.hasServed = true
+        self.hasServedRequest = true
         return exchange
     }
 
     /// Returns the finished exchange to the worker, which may reuse it immediately.
-    func leaveExchange() {
+    func releaseExchange() {
         guard let exchange = self.exchange.take() else { return }
-        self.worker.giveBack(exchange)
+        self.worker.recycle(exchange)
     }
 
     /// Continues with the next request or closes the connection, as `action` says.
-    func goOn(_ action: ExchangeStateMachine.EndAction.Downstream, now: UInt64) {
+    func exchangeEnded(_ action: ExchangeStateMachine.EndAction.Downstream, now: UInt64) {
         self.input.isStalled = false
-        self.untakenBytes = -1
+        self.unsentBytes = -1
         switch action {
         case .keep:
             self.flush()
             self.idleSince = now
-            self.arm(.nextRequest, now: now, after: self.listener.settings.idleTimeout)
+            self.setDeadline(.nextRequest, now: now, after: self.listener.settings.idleTimeout)
             if self.input.bytes != nil || self.input.isClosed {
-                self.useInput()
-                if !self.input.isInUse { self.exchange?.flushBackend() }
+                self.processInput()
+                if !self.input.isProcessing { self.exchange?.flushBackend() }
             }
             self.resumeReading()
         case .close: self.closeWhenWritten(linger: false, now: now)
@@ -264,7 +264,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     func backendReturned() {
         guard self.awaitsBackend, !self.isGone else { return }
         self.awaitsBackend = false
-        if self.input.isStalled, self.exchange == nil, self.closing == .no { self.useStalledInput() }
+        if self.input.isStalled, self.exchange == nil, self.closing == .no { self.processStalledInput() }
     }
 
     /// Handles the client's half-close.
@@ -290,22 +290,22 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     // MARK: Flow control
 
     /// Whether more can be read from the client: at most one read is buffered.
-    private var takesInput: Bool {
+    private var acceptsInput: Bool {
         if self.closing != .no { return true }
         if self.input.isStalled { return false }
         // Stop reading requests from a client that does not read its responses.
-        return self.exchange?.takesInput ?? self.isWritable
+        return self.exchange?.acceptsInput ?? self.isWritable
     }
 
     /// Reads more from the client, or pauses under back-pressure.
-    func readOn() {
-        if self.takesInput { self.read() } else { self.input.isReadHeld = true }
+    func readMore() {
+        if self.acceptsInput { self.read() } else { self.input.isReadPaused = true }
     }
 
     /// Resumes paused reads if the back-pressure has cleared.
     func resumeReading() {
-        guard self.input.isReadHeld, self.takesInput else { return }
-        self.input.isReadHeld = false
+        guard self.input.isReadPaused, self.acceptsInput else { return }
+        self.input.isReadPaused = false
         self.read()
     }
 
@@ -313,9 +313,9 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.isWritable = isWritable
         if let exchange = self.exchange, !exchange.clientWritabilityChanged(now: self.worker.now) { return }
         guard isWritable else { return }
-        self.untakenBytes = -1
+        self.unsentBytes = -1
         if self.input.isStalled, self.exchange == nil, !self.awaitsBackend {
-            self.useStalledInput()
+            self.processStalledInput()
         } else {
             self.resumeReading()
         }
@@ -327,18 +327,18 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     // MARK: Time
 
     /// Sets the connection's only deadline.
-    func arm(_ purpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
+    func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
         // Nothing would remove a closed connection from the timer wheel again.
         guard !self.isGone else { return }
-        self.purpose = purpose
+        self.deadlinePurpose = deadlinePurpose
         self.worker.timers.set(self, now: now, after: nanoseconds)
     }
 
     override func deadlineReached(now: UInt64) {
-        switch self.purpose {
+        switch self.deadlinePurpose {
         case .nextRequest, .closing: if !SlowClientGuard.isStillWriting(self, now: now) { self.closeNow() }
-        case .handshake: self.endHandshake(.timeout)
-        case .head: self.refuse(.headTimeout, now: now)
+        case .handshake: self.failHandshake(.timeout)
+        case .head: self.reject(.headTimeout, now: now)
         case .exchange: self.exchange?.deadlineReached(now: now)
         }
     }

@@ -8,33 +8,33 @@ import Routing
 /// The exchange may be reused immediately afterwards.
 extension Exchange {
     /// Responds to an invalid request with an error.
-    func refuse(_ reason: LocalResponseReason, _ head: ByteBuffer, now: UInt64) {
+    func reject(_ reason: LocalResponseReason, _ head: ByteBuffer, now: UInt64) {
         self.method = .other
         self.requestBody = BodyReader(RequestFraming.none)
         self.machine.requestBegan(isIdempotent: false, hasBody: true, keepAlive: false, isHTTP10: false)
-        self.count(now: now)
+        self.beginAccounting(now: now)
         self.pool = nil
-        self.line.clear()
-        self.connection.forgetClient()
-        self.suspectByAddress()
+        self.requestLine.clear()
+        self.connection.resetClient()
+        self.trackBansByAddress()
         if let log = self.worker.accessLog { self.logLine = Accounting.beginLine(of: self, in: log) }
-        self.openToOrigin(of: head)
-        self.answer(reason, now: now)
+        self.addCORSHeaders(of: head)
+        self.respond(reason, now: now)
     }
 
     /// Sends an error response and ends the exchange.
     ///
     /// `retryAfter` is in seconds; nil uses the reason's default.
-    func answer(_ reason: LocalResponseReason, retryAfter: Int? = nil, now: UInt64) {
-        self.leaveBackends()
+    func respond(_ reason: LocalResponseReason, retryAfter: Int? = nil, now: UInt64) {
+        self.releaseBackends()
         self.write(LocalResponse(reason, retryAfter: retryAfter ?? reason.retryAfter, for: self))
         self.finish(reason, now: now)
     }
 
     /// Sends an error response, or aborts the client connection if the response has already started.
-    func giveUp(_ reason: LocalResponseReason, now: UInt64) {
+    func fail(_ reason: LocalResponseReason, now: UInt64) {
         if self.machine.response == .pending, reason.status != 0 {
-            self.answer(reason, now: now)
+            self.respond(reason, now: now)
         } else {
             self.abort(reason, now: now)
         }
@@ -45,29 +45,29 @@ extension Exchange {
         let connection = self.connection
         let isPartial = self.machine.response == .receivingBody
         // Only a reset signals that a close-delimited body is truncated (RFC 9112 section 8).
-        let isMistakable = isPartial && self.isEndedByClosing
-        if isPartial { connection.stream?.endCall(reason) }
-        self.breakOff(reason, now: now)
-        connection.cutOff(isPartial: isPartial, byReset: isMistakable)
+        let needsReset = isPartial && self.isCloseDelimited
+        if isPartial { connection.stream?.endGRPCCall(reason) }
+        self.cancel(reason, now: now)
+        connection.flushAndClose(isPartial: isPartial, byReset: needsReset)
     }
 
     /// Ends the exchange without closing the client connection.
-    func breakOff(_ reason: LocalResponseReason?, now: UInt64) {
+    func cancel(_ reason: LocalResponseReason?, now: UInt64) {
         let connection = self.connection
-        self.leaveBackends()
+        self.releaseBackends()
         self.machine.aborted()
         self.close(reason, now: now)
-        connection.leaveExchange()
+        connection.releaseExchange()
     }
 
     /// Leaves the pool's queue and cancels all attempts, closing connections with unfinished responses.
-    func leaveBackends() {
+    func releaseBackends() {
         if self.isWaiting { self.leaveQueue() }
         let attempt = self.attempt.take()
         let isConnecting = self.machine.upstream == .connecting
         self.machine.detached()
         if let attempt { attempt.abandon(isConnecting: isConnecting) }
-        if self.extras != nil { Hedge.end(of: self) }
+        if self.extras != nil { Hedge.cancelEarlierAttempt(of: self) }
     }
 
     /// Cancels the current attempt.
@@ -77,8 +77,8 @@ extension Exchange {
     }
 
     /// Releases the request data buffered for retries.
-    func forgetReplay() {
+    func releaseReplayBuffers() {
         self.replayBody = nil
-        if let head = self.requestHead.take() { self.worker.buffers.giveBack(head) }
+        if let head = self.requestHead.take() { self.worker.buffers.recycle(head) }
     }
 }

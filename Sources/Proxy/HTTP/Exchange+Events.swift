@@ -14,7 +14,7 @@ extension Exchange {
         // The connect timeout is tracked separately.
         self.worker.timers.clear(self.connection)
         if !pool.connect(backend: backend, for: self) {
-            self.proceed(Failover.connectFailed(self, .backendUnreachable, now: now), now: now)
+            self.perform(Failover.connectFailed(self, .backendUnreachable, now: now), now: now)
         }
     }
 
@@ -28,19 +28,19 @@ extension Exchange {
         let now = self.worker.now
         if case HTTP2BackendError.refused = error, let pool = self.pool {
             // The HTTP/2 connection was established, and ended just before this exchange got its stream.
-            self.proceed(Failover.attemptFailed(self, .refused, pool: pool, now: now), now: now)
+            self.perform(Failover.attemptFailed(self, .refused, pool: pool, now: now), now: now)
         } else {
-            self.proceed(Failover.connectFailed(self, LocalResponseReason(connectError: error), now: now), now: now)
+            self.perform(Failover.connectFailed(self, LocalResponseReason(connectError: error), now: now), now: now)
         }
     }
 
     func upstreamClosed(_ upstream: UpstreamHandler, error: (any Error)?) {
         let now = self.worker.now
-        guard !Hedge.lose(upstream, of: self, after: .connection(.connectionTerminated), now: now),
+        guard !Hedge.earlierAttemptFailed(upstream, of: self, after: .connection(.connectionTerminated), now: now),
             self.upstream === upstream
         else { return }
         self.upstream = nil
-        self.proceed(Failover.connectionClosed(self, upstream, error: error, now: now), now: now)
+        self.perform(Failover.connectionClosed(self, upstream, error: error, now: now), now: now)
     }
 
     /// Sends what was queued for the backend.
@@ -54,8 +54,8 @@ extension Exchange {
     func upstreamBecameWritable() {
         if self.machine.request == .receivingBody {
             let now = self.worker.now
-            self.extras?.pace?.waitBegan(now: now)
-            self.arm(now: now)
+            self.extras?.uploadRate?.waitBegan(now: now)
+            self.setDeadline(now: now)
         }
         self.connection.resumeReading()
     }
@@ -77,14 +77,14 @@ extension Exchange {
     /// Processes client input.
     ///
     /// Returns false if the rest must wait or the exchange has ended.
-    func useInput() -> Bool {
+    func processInput() -> Bool {
         switch self.machine.request {
         case .receivingBody:
             // Read only the purpose: a second reference to the buffered body would trigger copy-on-write.
-            let purpose = self.extras?.pause?.purpose
+            let purpose = self.extras?.suspension?.purpose
             switch purpose {
-            case .route: return BodyRouting.lookAtBody(of: self)
-            case .body: return RequestBuffering.gather(self)
+            case .route: return BodyRouting.inspectBody(of: self)
+            case .body: return RequestBuffering.bufferInput(self)
             case .authentication, .file, nil: return self.forwardBody()
             }
         case .tunnel:
@@ -102,21 +102,21 @@ extension Exchange {
     private func forwardBody() -> Bool {
         let now = self.worker.now
         switch RequestSender.forwardBody(of: self, now: now) {
-        case .waits: break
-        case .needsMore: self.arm(now: now)
+        case .awaitingBackend: break
+        case .needsMore: self.setDeadline(now: now)
         case .complete:
             self.machine.requestEnded()
             self.noteSent(now: now)
-            self.arm(now: now)
+            self.setDeadline(now: now)
             if self.extras != nil { Mirroring.send(self, now: now) }
             return true
-        case .failed(let reason): self.giveUp(reason, now: now)
+        case .failed(let reason): self.fail(reason, now: now)
         }
         return false
     }
 
     /// Whether more can be read from the client: at most one read is buffered.
-    var takesInput: Bool {
+    var acceptsInput: Bool {
         switch self.machine.request {
         case .idle, .complete:
             return self.connection.isWritable && self.connection.input.bytes == nil
@@ -130,12 +130,12 @@ extension Exchange {
     ///
     /// Returns false if the client was disconnected as too slow.
     func clientWritabilityChanged(now: UInt64) -> Bool {
-        guard SlowClientGuard.keepsReading(self, now: now) else { return false }
+        guard SlowClientGuard.checkDownloadRate(self, now: now) else { return false }
         if self.connection.isWritable {
             self.extras?.compressed?.clientResumed()
             if self.isClientWritable { self.upstream?.resumeReading() }
-            self.extras?.earlier?.connection?.resumeReading()
-            if let file = self.extras?.file { file.goOn(self, now: now) }
+            self.extras?.earlierAttempt?.connection?.resumeReading()
+            if let file = self.extras?.file { file.sendMore(self, now: now) }
         }
         return true
     }
@@ -144,7 +144,7 @@ extension Exchange {
     func clientFinished(now: UInt64) {
         switch self.machine.request {
         case .tunnel: Tunnel.clientFinished(in: self, now: now)
-        case .complete where self.awaitsReturn: self.answer(self.reasonOfWaiting, now: now)
+        case .complete where self.awaitsRecovery: self.respond(self.waitTimeoutReason, now: now)
         // The client may be gone, so give its place in the queue to other requests.
         case .receivingBody where self.isWaiting, .complete where self.isWaiting: self.abort(.clientGone, now: now)
         case .receivingBody where !self.connection.input.isStalled: self.abort(.clientGone, now: now)
@@ -156,21 +156,21 @@ extension Exchange {
     func clientGone(now: UInt64) {
         // True only for a tunnel in which both sides have finished.
         let isOver = self.machine.response == .complete
-        if isOver { Tunnel.leaveBackend(of: self, now: now) }
-        self.breakOff(isOver ? nil : .clientGone, now: now)
+        if isOver { Tunnel.closeBackend(of: self, now: now) }
+        self.cancel(isOver ? nil : .clientGone, now: now)
     }
 
     // MARK: Time
 
     /// Sets the deadline of the exchange's next step.
-    func arm(now: UInt64) {
-        if let pool = self.pool { self.arm(pool, now: now) }
+    func setDeadline(now: UInt64) {
+        if let pool = self.pool { self.setDeadline(pool, now: now) }
     }
 
     /// Sets the deadline using a pool that the caller already has.
-    func arm(_ pool: LoopPool, now: UInt64) {
-        self.connection.arm(.exchange, now: now, after: ExchangeDeadline.time(of: self, pool))
+    func setDeadline(_ pool: LoopPool, now: UInt64) {
+        self.connection.setDeadline(.exchange, now: now, after: ExchangeDeadline.timeout(of: self, pool))
     }
 
-    func deadlineReached(now: UInt64) { self.proceed(ExchangeDeadline.reached(by: self, now: now), now: now) }
+    func deadlineReached(now: UInt64) { self.perform(ExchangeDeadline.reached(by: self, now: now), now: now) }
 }

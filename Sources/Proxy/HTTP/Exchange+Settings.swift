@@ -13,39 +13,39 @@ extension Exchange {
             raw,
             client: connection.client,
             identity: connection.clientTLS,
-            proxies: connection.client.trust.isEmpty ? nil : connection.listener.settings.trustedProxies,
+            proxies: connection.client.trustedHeaders.isEmpty ? nil : connection.listener.settings.trustedProxies,
             maps: connection.listener.maps,
-            proven: self.proven
+            identityHeaders: self.identityHeaders
         )
     }
 
     /// The request's identity headers, or nil if the listener has none.
-    var proven: IdentityHeaders? { self.identity.fields ?? self.connection.listener.proven }
+    var identityHeaders: IdentityHeaders? { self.identity.headers ?? self.connection.listener.identityHeaders }
 
-    var bodySizeMax: UInt64 { self.route?.bodySizeMax ?? self.connection.listener.settings.bodySizeMax }
+    var maxBodySize: UInt64 { self.route?.bodySizeMax ?? self.connection.listener.settings.maxBodySize }
 
     /// The timeout between request body reads, in nanoseconds.
     var bodyTimeout: UInt64 {
         // gRPC streams may be idle for a long time in either direction.
-        if self.connection.stream?.isCall == true, let pool = self.pool {
+        if self.connection.stream?.isGRPC == true, let pool = self.pool {
             return self.route?.idleTimeout ?? pool.settings.idleTimeout
         }
         return self.route?.bodyTimeout ?? self.connection.listener.settings.bodyTimeout
     }
 
     /// Counts a new request and resets the state of the previous one.
-    func count(now: UInt64) {
+    func beginAccounting(now: UInt64) {
         self.worker.exchangeCount += 1
         self.record.begin(now: now)
         self.backend = nil
         self.tried = TriedBackends()
-        self.isFreshRequired = false
+        self.needsNewConnection = false
         self.coding = nil
-        self.alternativePort = 0
+        self.altSvcPort = 0
     }
 
     /// A hash of the client and path, which lets passive health checks tell one failing request from many.
-    var requestMark: UInt64 { RequestFingerprint.make(client: self.connection.client.address, head: self.requestHead) }
+    var requestFingerprint: UInt64 { RequestFingerprint.make(client: self.connection.client.address, head: self.requestHead) }
 
     /// Sets the exchange's pool.
     ///
@@ -57,7 +57,7 @@ extension Exchange {
     /// Records when the request or its last byte was sent.
     func noteSent(now: UInt64) {
         self.record.sent = now
-        self.attempt?.sent = now
+        self.attempt?.sentAt = now
     }
 
     /// The current attempt's backend connection, if any.
@@ -69,7 +69,7 @@ extension Exchange {
     func isInFlight(at backend: SharedBackend) -> Bool { self.attempt != nil && self.backend?.shared === backend }
 
     /// Whether part of a response head has arrived.
-    var hasAnswerBegun: Bool { self.attempt?.tail != nil }
+    var hasPartialResponse: Bool { self.attempt?.tail != nil }
 
     /// Queues bytes for the client.
     func write(_ bytes: ByteBuffer) {
@@ -78,9 +78,9 @@ extension Exchange {
     }
 
     /// Queues a local response.
-    func write(_ answer: LocalResponse) {
-        self.record.status = answer.status
-        self.write(answer.bytes)
+    func write(_ response: LocalResponse) {
+        self.record.status = response.status
+        self.write(response.bytes)
     }
 
     /// Sends the last bytes of a response.
@@ -90,7 +90,7 @@ extension Exchange {
         if self.machine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
     }
 
-    func useExtras() -> ExchangeExtras {
+    func ensureExtras() -> ExchangeExtras {
         if let extras = self.extras { return extras }
         let extras = ExchangeExtras()
         self.extras = extras

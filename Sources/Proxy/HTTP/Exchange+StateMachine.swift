@@ -68,11 +68,11 @@ struct ExchangeStateMachine {
         /// Retry on a new connection to any backend.
         ///
         /// A stale keep-alive connection is not a backend failure.
-        case retryFresh
+        case retryOnNewConnection
         /// Send the request again to a backend that was not tried yet.
-        case retryElsewhere
+        case retryOnOtherBackend
         /// Send an error response.
-        case answer(LocalResponseReason)
+        case respond(LocalResponseReason)
     }
 
     enum ResponseHeadAction: Equatable {
@@ -83,7 +83,7 @@ struct ExchangeStateMachine {
         /// Forward the final head, with `Connection: close` if `close` is true.
         case forward(close: Bool)
         /// Forward the head and open the tunnel, if the backend switched to the requested protocol.
-        case changeProtocol
+        case upgrade
         /// The backend broke the protocol.
         case invalid
     }
@@ -107,7 +107,7 @@ struct ExchangeStateMachine {
     }
 
     /// The maximum number of interim responses before the final one.
-    static let interimMax = 16
+    static let maxInterimResponses = 16
 
     private(set) var request = Request.idle
     private(set) var upstream = Upstream.none
@@ -122,7 +122,7 @@ struct ExchangeStateMachine {
     private(set) var isRepeatable = false
     /// Whether the exchange is, or was at its end, a tunnel.
     private(set) var isTunnel = false
-    private var asksForProtocol = false
+    private var requestsUpgrade = false
     private var isHTTP10 = false
     private var attempts = 0
     /// Whether a backend may have seen something of the request.
@@ -147,7 +147,7 @@ struct ExchangeStateMachine {
         self.isRepeatable = isIdempotent
         self.isHTTP10 = isHTTP10
         self.isTunnel = false
-        self.asksForProtocol = false
+        self.requestsUpgrade = false
         self.attempts = 0
         self.isSent = false
         self.wasStale = false
@@ -156,14 +156,14 @@ struct ExchangeStateMachine {
     }
 
     /// Applies the retry rules of the pool or route.
-    mutating func follow(_ rules: RetryRules) {
+    mutating func apply(_ rules: RetryRules) {
         self.rules = rules
         if rules.includesNonIdempotent { self.isRepeatable = true }
     }
 
     /// The client requested an upgrade that will be forwarded to the backend.
-    mutating func protocolWanted() {
-        self.asksForProtocol = true
+    mutating func upgradeRequested() {
+        self.requestsUpgrade = true
     }
 
     /// The request's last byte was received, or the client's last byte in a tunnel.
@@ -203,7 +203,7 @@ struct ExchangeStateMachine {
     }
 
     /// The exchange falls back to an earlier connection that already has the whole request.
-    mutating func returned() {
+    mutating func reattached() {
         self.upstream = .attached(reused: false)
     }
 
@@ -223,16 +223,16 @@ struct ExchangeStateMachine {
     /// connections). `hasRetryBudget` is evaluated last, and only for a request that a backend may have processed.
     mutating func attemptFailed(
         _ failure: AttemptFailure,
-        isAffordable: @autoclosure () -> Bool = true
+        hasRetryBudget: @autoclosure () -> Bool = true
     ) -> FailureAction {
         let previous = self.upstream
         self.upstream = .none
         let mayTryAgain = self.attempts < self.rules.attemptsMax
         switch failure {
         case .connect(let reason):
-            return mayTryAgain && self.rules.onConnectFailure ? .retryElsewhere : .answer(reason)
+            return mayTryAgain && self.rules.onConnectFailure ? .retryOnOtherBackend : .respond(reason)
         case .closed, .reset:
-            guard self.isRepeatable, self.isReplayable else { return .answer(.connectionTerminated) }
+            guard self.isRepeatable, self.isReplayable else { return .respond(.connectionTerminated) }
             // A stale connection is not a backend failure, so it does not count as an attempt. Allow this only once:
             // with multiplexing, the next connection may be a reused one too.
             if failure == .closed, previous == .attached(reused: true), !self.wasStale,
@@ -240,14 +240,14 @@ struct ExchangeStateMachine {
             {
                 self.wasStale = true
                 self.isSent = false
-                return .retryFresh
+                return .retryOnNewConnection
             }
-            let goesOn = mayTryAgain && self.rules.onReset && isAffordable()
-            return goesOn ? .retryElsewhere : .answer(.connectionTerminated)
+            let shouldRetry = mayTryAgain && self.rules.onReset && hasRetryBudget()
+            return shouldRetry ? .retryOnOtherBackend : .respond(.connectionTerminated)
         case .refused:
-            guard mayTryAgain, self.isReplayable else { return .answer(.connectionTerminated) }
+            guard mayTryAgain, self.isReplayable else { return .respond(.connectionTerminated) }
             self.isSent = false
-            return .retryFresh
+            return .retryOnNewConnection
         }
     }
 
@@ -261,7 +261,7 @@ struct ExchangeStateMachine {
     }
 
     /// Whether the whole request can be resent to another backend, with no response sent to the client yet.
-    var canLeave: Bool {
+    var canFailOver: Bool {
         guard case .attached = self.upstream, self.request == .complete, self.response == .pending else { return false }
         return self.isRepeatable && self.isReplayable && self.attempts < self.rules.attemptsMax
     }
@@ -270,7 +270,7 @@ struct ExchangeStateMachine {
     ///
     /// - Returns: True to fail over, false to keep waiting.
     mutating func backendWentDown() -> Bool {
-        guard self.canLeave else { return false }
+        guard self.canFailOver else { return false }
         self.upstream = .none
         return true
     }
@@ -286,10 +286,10 @@ struct ExchangeStateMachine {
     mutating func responseHead(status: Int, keepAlive: Bool, endsByClosing: Bool, draining: Bool) -> ResponseHeadAction
     {
         if status < 200 {
-            if status == 101, self.asksForProtocol { return .changeProtocol }
+            if status == 101, self.requestsUpgrade { return .upgrade }
             self.interims += 1
             // An unrequested 101 is a protocol error.
-            guard status != 101, self.interims <= Self.interimMax else { return .invalid }
+            guard status != 101, self.interims <= Self.maxInterimResponses else { return .invalid }
             self.isReplayable = false
             return self.isHTTP10 ? .dropInterim : .forwardInterim
         }
@@ -318,7 +318,7 @@ struct ExchangeStateMachine {
     }
 
     /// Starts a local response, and returns whether it needs `Connection: close`.
-    mutating func ownAnswer(closing: Bool, draining: Bool) -> Bool {
+    mutating func localResponseBegan(closing: Bool, draining: Bool) -> Bool {
         self.response = .receivingBody
         if closing || draining || self.request != .complete { self.closeAfterResponse = true }
         return self.closeAfterResponse

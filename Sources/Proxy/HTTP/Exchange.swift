@@ -29,7 +29,7 @@ final class Exchange {
     var method = HTTPWire.Method.other
     private(set) var isHTTP10 = false
     /// The HTTP/3 port to advertise in `Alt-Svc`, or 0 for none.
-    var alternativePort: UInt16 = 0
+    var altSvcPort: UInt16 = 0
     /// The rewritten head, buffered for retries until the response starts.
     var requestHead: ByteBuffer?
     var requestBody = BodyReader(RequestFraming.none)
@@ -49,19 +49,19 @@ final class Exchange {
     var attempt: Attempt?
     var tried = TriedBackends()
     /// Whether a new connection is required, since a reused one was stale.
-    var isFreshRequired = false
+    var needsNewConnection = false
     private(set) var hashKey: UInt64 = 0
     /// The request's sticky session; nil in pools without sticky cookies.
     var session: SessionAffinity?
 
     // The response.
-    var answerBody = BodyReader(RequestFraming.none)
+    var responseBody = BodyReader(RequestFraming.none)
     /// Whether closing the client connection marks the end of the response body.
-    var isEndedByClosing = false
+    var isCloseDelimited = false
     /// The negotiated content coding, if compression is enabled.
     var coding: ContentCoding?
     var record = ExchangeRecord()
-    var line = RequestLine()
+    var requestLine = RequestLine()
     var logLine: ByteBuffer?
     /// Nil if the request is not traced.
     var span: SpanRecord?
@@ -93,14 +93,14 @@ final class Exchange {
             keepAlive: head.keepAlive,
             isHTTP10: self.isHTTP10
         )
-        self.count(now: now)
-        self.line.keep(head, raw)
+        self.beginAccounting(now: now)
+        self.requestLine.store(head, raw)
         let (connection, listener) = (self.connection, self.connection.listener)
         if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
         self.noteVersion(raw)
         if let traces = listener.settings.traces { self.span = ExchangeTracing.begin(for: self, raw, by: traces) }
-        guard listener.settings.signIns == nil else {
-            return OIDCCookies.takeOut(of: self, raw) { self.admitAndLog($0, at: listener, now: now) }
+        guard listener.settings.oidcAuthenticators == nil else {
+            return OIDCCookies.extract(of: self, raw) { self.admitAndLog($0, at: listener, now: now) }
         }
         return self.admitAndLog(raw, at: listener, now: now)
     }
@@ -118,26 +118,26 @@ final class Exchange {
     private func admit(_ raw: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
         let (connection, listener) = (self.connection, self.connection.listener)
         // ACME challenges bypass all limits, or certificate issuance would fail.
-        if let answer = listener.settings.challenges?.answer(to: self.view(raw).path) {
-            return self.prepare(for: .answer(answer), raw)
+        if let response = listener.settings.challenges?.response(to: self.view(raw).path) {
+            return self.prepare(for: .response(response), raw)
         }
-        if let ban = listener.settings.bans?.refusal(of: connection.client.address, now: now) {
-            if ban.reason != .banned { self.suspectByAddress() }
-            return self.prepare(for: .refusal(RequestRejection(ban.reason, retryAfter: ban.retryAfter)), raw)
+        if let ban = listener.settings.bans?.rejection(of: connection.client.address, now: now) {
+            if ban.reason != .banned { self.trackBansByAddress() }
+            return self.prepare(for: .rejection(RequestRejection(ban.reason, retryAfter: ban.retryAfter)), raw)
         }
         var search = RoutingContext(body: self.requestBody.isComplete ? .unusable : .unread)
-        if let gate = listener.settings.gate {
-            let verdict = self.ask(gate, raw, now: now)
-            if let refusal = verdict.refusal {
-                self.useRouteOfRefusal(raw)
-                return self.prepare(for: .refusal(refusal), raw)
+        if let gate = listener.settings.requestLimits {
+            let verdict = self.checkLimits(gate, raw, now: now)
+            if let rejection = verdict.rejection {
+                self.findRouteForRejection(raw)
+                return self.prepare(for: .rejection(rejection), raw)
             }
-            search.postponed = verdict.postponed
+            search.deferredLimits = verdict.deferredLimits
         }
         if Admission.isMisdirected(self.parser.request.host.slice(of: raw), on: connection.stream) {
-            return self.prepare(for: .refusal(RequestRejection(.misdirected)), raw)
+            return self.prepare(for: .rejection(RequestRejection(.misdirected)), raw)
         }
-        if listener.settings.signIns != nil, let step = self.takeSignInStep(raw) { return self.prepare(for: step, raw) }
+        if listener.settings.oidcAuthenticators != nil, let step = self.handleOIDCEndpoint(raw) { return self.prepare(for: step, raw) }
         return self.findRoute(raw, search)
     }
 
@@ -147,17 +147,17 @@ final class Exchange {
     func findRoute(_ raw: UnsafeRawBufferPointer, _ search: RoutingContext) -> RequestDestination {
         let (listener, budget) = (self.connection.listener, self.worker.scanBudget)
         let request = self.view(raw)
-        budget.renew(used: search.cost)
+        budget.reset(used: search.cost)
         switch RouteFinder.find(request, body: search.body, by: listener.settings.router, budget: budget) {
         case .route(let found):
             return self.withoutToken(found, raw) { raw, token in
                 self.prepare(for: self.destination(by: found, search, token, raw), raw)
             }
-        case .otherPath(let spelling):
+        case .needsNormalization(let path):
             var search = search
             search.cost = budget.used
-            return EditedRequestHead.use(spelling, for: self, raw) { self.findRoute($0, search) }
-                ?? self.prepare(for: self.refuseUnclear(request), raw)
+            return EditedRequestHead.use(path, for: self, raw) { self.findRoute($0, search) }
+                ?? self.prepare(for: self.rejectAmbiguous(request), raw)
         }
     }
 
@@ -172,20 +172,20 @@ final class Exchange {
     ) -> RequestDestination {
         let listener = self.connection.listener
         if found.isMatch {
-            listener.routeCounts.count(found.place)
-            if self.span != nil { ExchangeTracing.follow(self, by: found.place) }
-            if listener.proven != nil { self.hideHostScopedIdentity(raw, routeAt: found.place) }
+            listener.routeCounts.count(found.location)
+            if self.span != nil { ExchangeTracing.applyRoute(self, by: found.location) }
+            if listener.identityHeaders != nil { self.hideHostScopedIdentity(raw, routeAt: found.location) }
         }
         switch found.target {
         case .pool(let index):
-            if let refusal = self.refusal(by: search.postponed, raw) { return .refusal(refusal) }
+            if let rejection = self.rejection(by: search.deferredLimits, raw) { return .rejection(rejection) }
             self.usePool(listener.pools[index])
             return .pool(ForwardingOptions())
-        case .none: return self.refusal(by: search.postponed, raw).map { .refusal($0) } ?? .nobody(.noRoute)
+        case .none: return self.rejection(by: search.deferredLimits, raw).map { .rejection($0) } ?? .unrouted(.noRoute)
         case .actions(let index, let group):
-            return self.follow(listener.settings.router.actions(index, group: group), search, token, raw)
-        case .body: return BodyRouting.hold(self, raw, search)
-        case .unresolved, .unclear: return self.refuseUnclear(self.view(raw))
+            return self.applyRoute(listener.settings.router.actions(index, group: group), search, token, raw)
+        case .needsBody: return BodyRouting.suspend(self, raw, search)
+        case .hasDotSegments, .ambiguous: return self.rejectAmbiguous(self.view(raw))
         }
     }
 
@@ -198,11 +198,11 @@ final class Exchange {
             destination = self.rewrite(raw, for: pool, forwarding)
         }
         if case .pool = destination {
-            if self.answerRules != nil { self.keepNotes(raw, for: destination) }
+            if self.responseRules != nil { self.saveResponseContext(raw, for: destination) }
         } else {
             self.pool = nil
-            if self.route == nil { destination = self.withOpenOrigins(destination, raw) }
-            self.keepNotes(raw, for: destination)
+            if self.route == nil { destination = self.applyListenerCORS(destination, raw) }
+            self.saveResponseContext(raw, for: destination)
         }
         return destination
     }
@@ -211,18 +211,18 @@ final class Exchange {
 
     /// Rewrites the head for the pool, or returns another destination if the request must not be forwarded.
     private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: ForwardingOptions) -> RequestDestination {
-        let upgrade = self.parser.request.hasUpgrade ? Tunnel.wantedProtocol(of: self, raw) : nil
+        let upgrade = self.parser.request.hasUpgrade ? Tunnel.requestedProtocol(of: self, raw) : nil
         if let upgrade {
-            self.useExtras().upgrade = upgrade
-            self.machine.protocolWanted()
-        } else if Tunnel.isNeeded(by: self) {
-            return .refusal(RequestRejection(.notImplemented))
+            self.ensureExtras().upgrade = upgrade
+            self.machine.upgradeRequested()
+        } else if Tunnel.isRequired(by: self) {
+            return .rejection(RequestRejection(.notImplemented))
         }
         let maxForwards: UInt64?
-        switch HopLimits.verdict(on: self.parser, raw, HopLimits.mark(of: self, pool)) {
+        switch HopLimits.verdict(on: self.parser, raw, HopLimits.loopToken(of: self, pool)) {
         case .forwarded(let left): maxForwards = left
-        case .looping: return .refusal(RequestRejection(.proxyLoopDetected))
-        case .answered(let answer): return .answer(answer)
+        case .looping: return .rejection(RequestRejection(.proxyLoopDetected))
+        case .finalRecipient(let response): return .response(response)
         }
         if case .none = pool.settings.hashKey {
             self.hashKey = 0
@@ -231,19 +231,19 @@ final class Exchange {
         }
         self.session = pool.roster.sticky.map { SessionAffinity(of: self.view(raw), in: $0, of: pool) }
         var forwarding = routed
-        if let proven = self.proven { forwarding.changes = self.changes(telling: proven, raw) }
-        forwarding.answersExpect = self.parser.request.expectsContinue && RequestBuffering.holdsBody(of: self, pool)
-        if self.parser.request.logsInConnection { self.useExtras().logsInConnection = true }
+        if let proven = self.identityHeaders { forwarding.changes = self.changes(adding: proven, raw) }
+        forwarding.handlesExpect = self.parser.request.expectsContinue && RequestBuffering.buffersBody(of: self, pool)
+        if self.parser.request.usesConnectionAuth { self.ensureExtras().usesConnectionAuth = true }
         self.requestHead = RequestWriter.write(self, raw, pool, forwarding, upgrade: upgrade, maxForwards: maxForwards)
-        if self.answerRules?.compression != nil { CompressionFilter.restoreTags(of: self, raw) }
+        if self.responseRules?.compression != nil { CompressionFilter.restoreETags(of: self, raw) }
         if self.parser.request.framing == .chunked { self.expectTrailers(raw, for: pool) }
         if let plan = RetryHandler.plan(for: self, pool) {
-            self.machine.follow(plan.rules)
+            self.machine.apply(plan.rules)
             pool.retryBudget.requestBegan(now: self.record.started)
         }
         // Upgrades are not mirrored, since the mirrored tunnel would have no client.
         if let mirror = forwarding.mirror, upgrade == nil, let copy = Mirroring.copy(of: self, raw, for: mirror) {
-            self.useExtras().mirror = copy
+            self.ensureExtras().mirror = copy
         }
         return .pool(forwarding)
     }
@@ -254,41 +254,41 @@ final class Exchange {
     func start(_ destination: RequestDestination, now: UInt64) {
         switch destination {
         case .pool(let forwarding): if let pool = self.pool { self.start(in: pool, forwarding, now: now) }
-        case .answer(let answer): self.answer(answer, now: now)
-        case .file(let answer, let body): body.begin(answer, for: self, now: now)
-        case .refusal(let refusal):
+        case .response(let response): self.respond(response, now: now)
+        case .file(let response, let body): body.begin(response, for: self, now: now)
+        case .rejection(let rejection):
             self.skipWholeBody()
-            self.answer(refusal.reason, retryAfter: refusal.retryAfter, now: now)
-        case .nobody(let reason): self.answer(reason, now: now)
-        case .later:
-            switch self.extras?.pause {
-            case .route(let held): self.awaitBody(asking: held.answersExpect, now: now)
-            case .authentication(let held): Authentication.ask(about: held, now: now)
-            case .file(let held): held.askDisk(now: now)
+            self.respond(rejection.reason, retryAfter: rejection.retryAfter, now: now)
+        case .unrouted(let reason): self.respond(reason, now: now)
+        case .suspended:
+            switch self.extras?.suspension {
+            case .route(let suspended): self.awaitBody(sendContinue: suspended.handlesExpect, now: now)
+            case .authentication(let suspended): Authentication.verify(about: suspended, now: now)
+            case .file(let suspended): suspended.lookUpFile(now: now)
             case .body, nil: break
             }
         }
     }
 
     private func start(in pool: LoopPool, _ forwarding: ForwardingOptions, now: UInt64) {
-        if let length = self.requestBody.announcedLength, length > self.bodySizeMax {
-            return self.answer(.bodyTooLarge, now: now)
+        if let length = self.requestBody.announcedLength, length > self.maxBodySize {
+            return self.respond(.bodyTooLarge, now: now)
         }
         guard RequestBuffering.begin(self, for: pool) else { return self.dispatch(to: pool, now: now) }
-        self.awaitBody(asking: forwarding.answersExpect, now: now)
+        self.awaitBody(sendContinue: forwarding.handlesExpect, now: now)
     }
 
     /// Picks a backend and mirrors the request, once any body buffering is done.
     func dispatch(to pool: LoopPool, now: UInt64) {
         let connection = self.connection
-        if self.extras != nil { RequestBuffering.sayLength(of: self) }
+        if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
         self.pick(from: pool, now: now)
         // The exchange may be over by now.
         if connection.exchange === self, self.extras != nil { Mirroring.send(self, now: now) }
     }
 
     /// Sends the request to a backend, or queues it, or fails with `reason` if no backend is left.
-    func pick(from pool: LoopPool, orAnswer reason: LocalResponseReason = .noBackend, now: UInt64) {
+    func pick(from pool: LoopPool, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New requests join the back of the queue; a retry has already waited.
         if self.tried.isEmpty, pool.hasWaiting {
             if let lease = self.acquireReserved(from: pool, now: now) {
@@ -301,7 +301,7 @@ final class Exchange {
         switch self.acquire(from: pool, now: now) {
         case .backend(let lease): self.send(lease, of: pool, now: now)
         case .full: self.enterQueue(of: pool, after: reason, now: now)
-        case .none: self.lackBackend(in: pool, because: reason, now: now)
+        case .none: self.handleNoBackend(in: pool, because: reason, now: now)
         }
     }
 
@@ -312,10 +312,10 @@ final class Exchange {
         let backend = lease.backend
         self.backend = backend
         self.attempt = Attempt(lease)
-        if !self.isFreshRequired {
-            let kept = pool.keepsApart ? pool.leaseOwn(for: self) : pool.leaseIdle(backend: backend)
-            if let kept {
-                self.attach(kept, pool: pool, now: now)
+        if !self.needsNewConnection {
+            let pooled = pool.hasDedicatedConnections ? pool.leaseDedicated(for: self) : pool.leaseIdle(backend: backend)
+            if let pooled {
+                self.attach(pooled, pool: pool, now: now)
                 return
             }
         }
@@ -330,22 +330,22 @@ final class Exchange {
         if self.extras != nil, !Hedge.decide(self, by: &bytes, from: upstream) { return }
         let (pool, now) = (upstream.pool, self.worker.now)
         switch ResponseReader.read(self, &bytes, pool: pool, now: now) {
-        case .unwanted(let other):
-            RetryHandler.leaveAnswer(bytes, of: self, pool: pool, now: now)
+        case .retry(let other):
+            RetryHandler.discardResponse(bytes, of: self, pool: pool, now: now)
             self.send(other, of: pool, now: now)
-        case .replaced(let lines): self.replaceAnswer(keeping: lines, rest: bytes, pool: pool, now: now)
-        case .unfit(let reason): self.giveUp(reason, now: now)
-        case .invalid(let fault): self.proceed(Failover.answerRefused(self, fault), now: now)
+        case .replaced(let lines): self.replaceResponse(keeping: lines, rest: bytes, pool: pool, now: now)
+        case .unusable(let reason): self.fail(reason, now: now)
+        case .invalid(let failure): self.perform(Failover.rejectResponse(self, failure), now: now)
         case .complete:
             // Extra bytes after the response make the connection unsafe to reuse.
-            let isClean = bytes.readableBytes == 0 && !self.answerBody.isLoose
+            let isClean = bytes.readableBytes == 0 && !self.responseBody.isAmbiguous
             self.finish(nil, isClean: isClean, now: now)
-        case .goesOn:
+        case .inProgress:
             if bytes.readableBytes > 0 { self.attempt?.tail = bytes }
             // A trickling head does not extend the response timeout.
-            if self.machine.response != .pending { self.arm(now: now) }
+            if self.machine.response != .pending { self.setDeadline(now: now) }
             if self.machine.request == .tunnel, self.connection.input.isStalled || self.connection.input.isClosed {
-                self.connection.useStalledInput()
+                self.connection.processStalledInput()
             }
         }
     }
@@ -358,13 +358,13 @@ final class Exchange {
     func finish(_ reason: LocalResponseReason?, isClean: Bool = false, now: UInt64) {
         let connection = self.connection
         // Drain the rest of the upload so that the client can read the response.
-        if self.machine.request == .receivingBody { connection.unwantedInput = LingeringInput(restOf: self) }
+        if self.machine.request == .receivingBody { connection.lingeringInput = LingeringInput(restOf: self) }
         let action = self.machine.responseEnded(unreadBytes: (connection.input.bytes?.readableBytes ?? 0) > 0)
         let attempt = self.attempt.take()
         self.close(reason, now: now)
-        connection.leaveExchange()
+        connection.releaseExchange()
         if let attempt { attempt.end(for: connection, keepsConnection: action.keepUpstream && isClean, now: now) }
-        connection.goOn(action.downstream, now: now)
+        connection.exchangeEnded(action.downstream, now: now)
     }
 
     /// Releases the exchange's resources and records it in metrics and logs.
@@ -375,11 +375,11 @@ final class Exchange {
         extras?.release(on: self.worker)
         self.route = nil
         self.session = nil
-        self.forgetReplay()
-        Accounting.count(self, reason, extras?.fault, now: now)
-        if self.connection.listener.isLogged { self.worker.requests.note(self, reason, now: now) }
-        if let extras, reason != .banned { Accounting.judgeSuspects(of: self, extras) }
-        if let line = self.logLine.take() { Accounting.end(line, of: self, extras, reason, trace: trace, now: now) }
-        self.identity.forget()
+        self.releaseReplayBuffers()
+        Accounting.recordMetrics(self, reason, extras?.errorDetail, now: now)
+        if self.connection.listener.isLogged { self.worker.requests.record(self, reason, now: now) }
+        if let extras, reason != .banned { Accounting.applyBanRules(of: self, extras) }
+        if let line = self.logLine.take() { Accounting.finishLine(line, of: self, extras, reason, trace: trace, now: now) }
+        self.identity.reset()
     }
 }

@@ -5,9 +5,9 @@ import Routing
 /// Selects and handles the timeout for an exchange's next step, on either side.
 enum ExchangeDeadline {
     /// Returns the timeout for the current state, in nanoseconds.
-    static func time(of exchange: Exchange, _ pool: LoopPool) -> UInt64 {
+    static func timeout(of exchange: Exchange, _ pool: LoopPool) -> UInt64 {
         switch (exchange.machine.response, exchange.machine.request) {
-        case (.pending, .complete): RetryHandler.answerTimeout(for: exchange, pool)
+        case (.pending, .complete): RetryHandler.attemptTimeout(for: exchange, pool)
         case (.pending, _) where exchange.upstream?.isWritable != false: exchange.bodyTimeout
         // An HTTP/2 client that has half-closed its connection sends no window updates, so use the idle timeout.
         case (.tunnel, _) where exchange.connection.stream?.isConnectionFinished != true:
@@ -18,22 +18,22 @@ enum ExchangeDeadline {
 
     /// Returns the action for an expired timeout.
     static func reached(by exchange: Exchange, now: UInt64) -> Failover.Step {
-        if exchange.awaitsDisk { return .giveUp(.responseTimeout) }
-        if exchange.isWaiting { return .giveUp(exchange.reasonOfWaiting) }
+        if exchange.awaitsDisk { return .fail(.responseTimeout) }
+        if exchange.isWaiting { return .fail(exchange.waitTimeoutReason) }
         if exchange.machine.isTunnel {
             return SlowClientGuard.isStillWriting(exchange.connection, now: now) ? .wait : .finish(.tunnelIdle)
         }
         if exchange.machine.response == .receivingBody {
             if !exchange.connection.isWritable {
-                return SlowClientGuard.isStillReading(exchange.connection, now: now) ? .wait : .giveUp(.clientStalled)
+                return SlowClientGuard.isStillReading(exchange.connection, now: now) ? .wait : .fail(.clientStalled)
             }
             // A response without Content-Length may be an idle event stream, which is not a backend failure.
-            let isFailure = exchange.answerBody.announcedLength != nil
-            return isFailure ? Failover.backendFailed(exchange, .responseStalled) : .giveUp(.responseStalled)
+            let isFailure = exchange.responseBody.announcedLength != nil
+            return isFailure ? Failover.backendFailed(exchange, .responseStalled) : .fail(.responseStalled)
         }
         if exchange.machine.request == .receivingBody, exchange.upstream?.isWritable != false {
-            return .giveUp(.bodyTimeout)
+            return .fail(.bodyTimeout)
         }
-        return RetryHandler.attemptIsLate(exchange, now: now) ?? Failover.backendFailed(exchange, .responseTimeout)
+        return RetryHandler.attemptTimedOut(exchange, now: now) ?? Failover.backendFailed(exchange, .responseTimeout)
     }
 }

@@ -10,44 +10,44 @@ import Routing
 /// anything else is passed as an argument.
 final class ExchangeExtras {
     /// The route's templates rendered for this request, if it has any.
-    var written: RouteTemplates.Expansion?
+    var rendered: RouteTemplates.Expansion?
     /// Request data for error pages, or nil if the forwarded head is enough.
-    var notes: ErrorPageContext?
+    var errorPageContext: ErrorPageContext?
     var file: FileBody?
     var compressed: CompressedBody?
     /// The client's `If-None-Match` value, if it was rewritten for the backend; see ``EncodedTag``.
-    var knownTags: [UInt8]?
+    var clientETags: [UInt8]?
     /// Set while the request is suspended before a backend is picked.
-    var pause: Suspension?
+    var suspension: Suspension?
     /// The number of body bytes inspected but not yet forwarded.
-    var waitingBytes = 0
+    var bufferedBodyBytes = 0
     /// Whether the request uses connection-based authentication, such as NTLM.
-    var logsInConnection = false
+    var usesConnectionAuth = false
     /// The copy being built for the mirror pool.
     var mirror: MirrorCopy?
     /// Why the request or the backend's response was rejected.
-    var fault: InvalidResponseError?
+    var errorDetail: InvalidResponseError?
     /// The failed backends and their reasons, for the access log.
     var failedAttempts = ""
     /// The access log that this exchange's line was started for, if a reload has replaced it.
     var accessLog: LoopAccessLog?
     /// Tracks the client's upload rate, if a minimum applies.
-    var pace: MinimumRateTracker?
+    var uploadRate: MinimumRateTracker?
     /// Tracks the client's download rate once it causes back-pressure, if a minimum applies.
-    var readingPace: MinimumRateTracker?
+    var downloadRate: MinimumRateTracker?
     /// The first attempt of a hedged request (``Hedge``).
-    var earlier: Attempt?
+    var earlierAttempt: Attempt?
     /// Whether two backends have the request.
-    var isHedged: Bool { self.earlier != nil }
+    var isHedged: Bool { self.earlierAttempt != nil }
     /// Set while the exchange waits for a backend to recover, including its repeated picks.
-    var awaited: Exchange.RecoveryWait?
+    var recoveryWait: Exchange.RecoveryWait?
     /// Why earlier attempts failed before the request was queued.
-    var reasonBefore: LocalResponseReason?
+    var priorFailure: LocalResponseReason?
     var slots = RequestSlots()
     /// The client as identified by each `ban` rule.
-    var suspects: [BanCandidate] = []
+    var banCandidates: [BanCandidate] = []
     /// Whether the request had an invalid password or token.
-    var hasFailedToSignIn = false
+    var hasFailedLogin = false
     /// The requested upgrade protocol, in the client's spelling.
     var upgrade: [UInt8]?
     /// The names of hop-by-hop response trailers, which are not forwarded.
@@ -56,22 +56,22 @@ final class ExchangeExtras {
     var requestHopNames = HeaderNameSet()
 
     /// The memory charged to the event loop's buffer limit, in bytes.
-    var heldBytes: Int {
-        (self.pause?.heldBytes ?? 0) + self.waitingBytes + (self.mirror?.heldBytes ?? 0)
+    var bufferedBytes: Int {
+        (self.suspension?.bufferedBytes ?? 0) + self.bufferedBodyBytes + (self.mirror?.bufferedBytes ?? 0)
     }
 
     /// Releases buffer memory, limit slots and the encoder.
     func release(on worker: Worker) {
-        worker.heldBytes -= self.heldBytes
+        worker.bufferedBytes -= self.bufferedBytes
         self.slots.releaseAll()
         self.compressed?.end()
     }
 
     /// Moves the body inspector out, so that appending to it does not trigger copy-on-write.
-    func takeHeldBody() -> RoutingBodyInspector? {
-        guard case .route(let held)? = self.pause else { return nil }
-        self.pause = nil
-        return held
+    func takeBodyInspector() -> RoutingBodyInspector? {
+        guard case .route(let suspended)? = self.suspension else { return nil }
+        self.suspension = nil
+        return suspended
     }
 }
 
@@ -101,14 +101,14 @@ enum Suspension {
     /// The request that waits for an asynchronous result, or nil if it waits for its body.
     var request: SuspendedRequest? {
         switch self {
-        case .authentication(let held): held
-        case .file(let held): held
+        case .authentication(let suspended): suspended
+        case .file(let suspended): suspended
         case .route, .body: nil
         }
     }
 
-    var heldBytes: Int {
-        if case .route(let held) = self { return held.heldBytes }
-        return self.request?.heldBytes ?? 0
+    var bufferedBytes: Int {
+        if case .route(let suspended) = self { return suspended.bufferedBytes }
+        return self.request?.bufferedBytes ?? 0
     }
 }

@@ -7,18 +7,18 @@ struct ExchangeRecord {
     /// When the request was sent to the backend that responded.
     var sent: UInt64 = 0
     /// When the first byte of the response came.
-    var answered: UInt64 = 0
+    var responseStarted: UInt64 = 0
     /// The status that was sent to the client; 0 when none was.
     var status = 0
     /// The gRPC status, or nil for other requests.
-    var callStatus: Int?
+    var grpcStatus: Int?
     /// Bytes of the response sent to the client, head included.
     var bytesOut: UInt64 = 0
     /// Attempts that failed before the last one.
     var retries = 0
 
     /// Returns the nanoseconds from the start of the exchange to a timestamp, or nil if that is unset.
-    func time(of moment: UInt64) -> UInt64? {
+    func elapsed(of moment: UInt64) -> UInt64? {
         moment > 0 && moment >= self.started ? moment - self.started : nil
     }
 
@@ -26,7 +26,7 @@ struct ExchangeRecord {
     mutating func begin(now: UInt64) {
         self.started = now
         self.sent = 0
-        self.answered = 0
+        self.responseStarted = 0
         self.status = 0
         self.bytesOut = 0
         self.retries = 0

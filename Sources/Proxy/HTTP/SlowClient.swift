@@ -5,29 +5,29 @@ import Routing
 /// Detects clients that transfer just enough data to evade timeouts (Slowloris and slow-read attacks).
 enum SlowClientGuard {
     /// Returns false if `received`, the body size so far, is below the minimum rate.
-    static func keepsSending(_ exchange: Exchange, _ received: UInt64, now: UInt64) -> Bool {
+    static func checkUploadRate(_ exchange: Exchange, _ received: UInt64, now: UInt64) -> Bool {
         let rate = exchange.connection.listener.settings.minRate
         guard rate > 0 else { return true }
-        let extras = exchange.useExtras()
-        var pace = extras.pace ?? MinimumRateTracker(rate: rate, grace: exchange.bodyTimeout)
-        pace.waitEnded(now: now)
-        if exchange.upstream?.isWritable != false { pace.waitBegan(now: now) }
-        extras.pace = pace
-        return !pace.isTooSlow(bytes: received)
+        let extras = exchange.ensureExtras()
+        var tracker = extras.uploadRate ?? MinimumRateTracker(rate: rate, grace: exchange.bodyTimeout)
+        tracker.waitEnded(now: now)
+        if exchange.upstream?.isWritable != false { tracker.waitBegan(now: now) }
+        extras.uploadRate = tracker
+        return !tracker.isTooSlow(bytes: received)
     }
 
     /// Checks the download rate when writability changes.
     ///
     /// Aborts the connection and returns false if it is too low.
-    static func keepsReading(_ exchange: Exchange, now: UInt64) -> Bool {
+    static func checkDownloadRate(_ exchange: Exchange, now: UInt64) -> Bool {
         let connection = exchange.connection
         let rate = connection.listener.settings.minRate
         guard rate > 0, exchange.machine.response == .receivingBody else { return true }
-        let extras = exchange.useExtras()
-        var pace = extras.readingPace ?? MinimumRateTracker(rate: rate, grace: connection.listener.settings.idleTimeout)
-        if connection.isWritable { pace.waitEnded(now: now) } else { pace.waitBegan(now: now) }
-        extras.readingPace = pace
-        guard connection.isWritable, pace.isTooSlow(bytes: self.readBytes(of: exchange)) else { return true }
+        let extras = exchange.ensureExtras()
+        var tracker = extras.downloadRate ?? MinimumRateTracker(rate: rate, grace: connection.listener.settings.idleTimeout)
+        if connection.isWritable { tracker.waitEnded(now: now) } else { tracker.waitBegan(now: now) }
+        extras.downloadRate = tracker
+        guard connection.isWritable, tracker.isTooSlow(bytes: self.readBytes(of: exchange)) else { return true }
         exchange.abort(.clientStalled, now: now)
         return false
     }
@@ -39,10 +39,10 @@ enum SlowClientGuard {
 
     /// Extends the deadline and returns true if the client has read enough since the last call.
     static func isStillReading(_ client: ClientConnection, now: UInt64) -> Bool {
-        let left = client.connection?.untakenBytes ?? 0
-        let before = client.untakenBytes
+        let left = client.connection?.unacknowledgedBytes ?? 0
+        let before = client.unsentBytes
         guard left != before else { return false }
-        client.untakenBytes = left
+        client.unsentBytes = left
         let listener = client.listener
         if let exchange = client.exchange {
             guard self.isFastEnough(exchange, now: now) else { return false }
@@ -51,7 +51,7 @@ enum SlowClientGuard {
             let wanted = Double(listener.settings.minRate) * Double(listener.settings.idleTimeout) / 1e9
             guard Double(before - left) >= wanted else { return false }
         }
-        client.arm(client.purpose, now: now, after: listener.settings.idleTimeout)
+        client.setDeadline(client.deadlinePurpose, now: now, after: listener.settings.idleTimeout)
         return true
     }
 
@@ -60,9 +60,9 @@ enum SlowClientGuard {
     /// The rate is otherwise checked only when the connection becomes writable, which may never happen for a slow
     /// client.
     private static func isFastEnough(_ exchange: Exchange, now: UInt64) -> Bool {
-        guard var pace = exchange.extras?.readingPace else { return true }
-        pace.waitEnded(now: now)
-        return !pace.isTooSlow(bytes: self.readBytes(of: exchange))
+        guard var tracker = exchange.extras?.downloadRate else { return true }
+        tracker.waitEnded(now: now)
+        return !tracker.isTooSlow(bytes: self.readBytes(of: exchange))
     }
 
     /// Returns the number of response bytes that have left the output queue.

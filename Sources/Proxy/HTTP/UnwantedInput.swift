@@ -10,52 +10,52 @@ final class LingeringInput {
     /// Nanoseconds the client has to read the last response and close, like nginx's `lingering_timeout`.
     static let lingerTime: UInt64 = 5_000_000_000
     /// The maximum number of bytes discarded beyond the request body.
-    private static let sizeMax = 64 << 20
+    private static let maxSize = 64 << 20
 
     /// The rest of the request's body.
     private var body: BodyReader
     /// An incomplete line between two chunks.
     private var tail = ByteBuffer()
-    private var pace: MinimumRateTracker?
-    private let bodyPause: UInt64
+    private var uploadRate: MinimumRateTracker?
+    private let bodyTimeout: UInt64
     private var size = 0
 
     /// Creates the state for a connection with no unfinished request body.
     init() {
         self.body = BodyReader(RequestFraming.none)
-        self.bodyPause = 0
+        self.bodyTimeout = 0
     }
 
     /// Discards the rest of a body.
     ///
     /// `timeout` is the maximum time between reads in nanoseconds. `rate` is the minimum in bytes per second, or 0 for
     /// none.
-    init(_ body: BodyReader, pause: UInt64, rate: UInt64) {
+    init(_ body: BodyReader, timeout: UInt64, rate: UInt64) {
         self.body = body
-        self.bodyPause = pause
-        self.pace = rate > 0 ? MinimumRateTracker(rate: rate, grace: pause) : nil
+        self.bodyTimeout = timeout
+        self.uploadRate = rate > 0 ? MinimumRateTracker(rate: rate, grace: timeout) : nil
     }
 
     /// Discards the rest of a request that already has its response.
     convenience init(restOf exchange: Exchange) {
         let rate = exchange.connection.listener.settings.minRate
-        self.init(exchange.requestBody, pause: exchange.bodyTimeout, rate: rate)
+        self.init(exchange.requestBody, timeout: exchange.bodyTimeout, rate: rate)
     }
 
-    var isBody: Bool { !self.body.isComplete }
+    var expectsBody: Bool { !self.body.isComplete }
 
     /// The current read timeout in nanoseconds.
-    var pause: UInt64 { self.isBody ? max(self.bodyPause, Self.lingerTime) : Self.lingerTime }
+    var timeout: UInt64 { self.expectsBody ? max(self.bodyTimeout, Self.lingerTime) : Self.lingerTime }
 
-    func waitBegan(now: UInt64) { self.pace?.waitBegan(now: now) }
+    func waitBegan(now: UInt64) { self.uploadRate?.waitBegan(now: now) }
 
     /// Discards bytes.
     ///
     /// Returns false if there are too many or they arrive too slowly.
     func discard(_ arrived: ByteBuffer, now: UInt64) -> Bool {
-        guard self.isBody else {
+        guard self.expectsBody else {
             self.size += arrived.readableBytes
-            return self.size <= Self.sizeMax
+            return self.size <= Self.maxSize
         }
         var bytes = self.tail
         bytes.writeImmutableBuffer(arrived)
@@ -66,9 +66,9 @@ final class LingeringInput {
         case .failed: self.body = BodyReader(RequestFraming.none)
         case .needsMore: self.tail = bytes
         }
-        self.pace?.waitEnded(now: now)
-        self.pace?.waitBegan(now: now)
-        return self.pace?.isTooSlow(bytes: self.body.payloadBytes) != true
+        self.uploadRate?.waitEnded(now: now)
+        self.uploadRate?.waitBegan(now: now)
+        return self.uploadRate?.isTooSlow(bytes: self.body.payloadBytes) != true
     }
 }
 
@@ -78,7 +78,7 @@ extension Exchange {
         let connection = self.connection
         guard self.machine.request == .receivingBody, var bytes = connection.input.bytes else { return }
         var reader = self.requestBody
-        guard reader.read(&bytes, as: .plain, emit: { _ in }) == .complete, reader.payloadBytes <= self.bodySizeMax
+        guard reader.read(&bytes, as: .plain, emit: { _ in }) == .complete, reader.payloadBytes <= self.maxBodySize
         else { return }
         self.requestBody = reader
         connection.input.bytes = bytes.readableBytes > 0 ? bytes : nil

@@ -9,11 +9,11 @@ import NIOCore
 /// unchecked conformance sound.
 final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, StreamSessionDelegate, @unchecked Sendable {
     /// Nanoseconds the client has to read the final frames, as with an HTTP/1.1 lingering close.
-    private static let endingTime: UInt64 = 5_000_000_000
+    private static let lingerTimeout: UInt64 = 5_000_000_000
     /// The linger timeout after a connection error, which ends all streams.
-    private static let failedTime: UInt64 = 1_000_000_000
+    private static let errorLingerTimeout: UInt64 = 1_000_000_000
     /// The number of bytes discarded after the session ends before the connection is closed forcibly.
-    private static let discardedMax = 1 << 20
+    private static let maxDiscardedBytes = 1 << 20
 
     let peer: StreamPeer
     private var machine = GoAwayStateMachine()
@@ -23,7 +23,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     private var tunnels: [DownstreamStream] = []
     private var discardedBytes = 0
     /// Whether the connection ends because of an error.
-    private var isFault = false
+    private var hasFailed = false
     /// Set while the end of a stream waits for the client to read.
     private var readingDeadline: HTTP2StallDeadline?
 
@@ -39,11 +39,11 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         )
         self.idleSince = first.worker.now
         super.init(first.listener.settings.http2, worker: first.worker, isSecure: first.tls != nil)
-        self.session.user = self
+        self.session.delegate = self
     }
 
     var listener: LoopListener { self.peer.listener }
-    var localPlace: ProxyProtocolHeader.AddressAndPort? { self.bytes?.localPlace }
+    var localEndpoint: ProxyProtocolHeader.AddressAndPort? { self.transport?.localEndpoint }
 
     /// Takes over the transport.
     ///
@@ -53,7 +53,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         self.isReady = true
         self.worker.add(self)
         self.listener.metrics.connections += 1
-        self.arm(self.listener.settings.headTimeout)
+        self.setDeadline(self.listener.settings.headTimeout)
         self.flushLater()
         if self.worker.isDraining { self.drain() }
         if let first { self.received(first) }
@@ -62,17 +62,17 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
 
     // MARK: Streams
 
-    func user(for stream: MessageStream) -> any MessageStreamDelegate { DownstreamStream(stream, connection: self) }
+    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate { DownstreamStream(stream, connection: self) }
 
     func streamBegan(_ stream: DownstreamStream) {
-        if stream.asksForProtocol { self.tunnels.append(stream) }
+        if stream.requestsUpgrade { self.tunnels.append(stream) }
         self.perform(self.machine.streamBegan())
         // Drain as HTTP/1.1 does; requests in flight are still served.
-        if self.peer.isOutdated { self.drain() }
+        if self.peer.shouldDrain { self.drain() }
     }
 
     func streamEnded(_ stream: DownstreamStream) {
-        if stream.asksForProtocol { self.tunnels.removeAll { $0 === stream } }
+        if stream.requestsUpgrade { self.tunnels.removeAll { $0 === stream } }
         self.perform(self.machine.streamEnded())
     }
 
@@ -82,7 +82,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
 
     /// Starts a read deadline if the stream's RST_STREAM is stuck behind data that the client has not read.
     func streamWasReset() {
-        guard self.readingDeadline == nil, self.bytes?.isWritable == false else { return }
+        guard self.readingDeadline == nil, self.transport?.isWritable == false else { return }
         let deadline = HTTP2StallDeadline(self)
         self.readingDeadline = deadline
         deadline.extend(now: self.worker.now)
@@ -99,57 +99,57 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         case .none: break
         case .awaitRequest:
             self.idleSince = self.worker.now
-            self.arm(self.listener.settings.idleTimeout)
-        case .stopWaiting: self.worker.timers.clear(self)
-        case .announceEnd:
-            self.session.sayGoodbye(lastStream: .max)
+            self.setDeadline(self.listener.settings.idleTimeout)
+        case .cancelIdleTimer: self.worker.timers.clear(self)
+        case .sendGoAway:
+            self.session.sendGoAway(lastStream: .max)
             self.flushLater()
-            self.arm(GoAwayStateMachine.announcedTime)
-        case .refuse:
-            self.session.refusesStreams = true
-            self.session.sayGoodbye(lastStream: self.session.lastStream)
+            self.setDeadline(GoAwayStateMachine.goAwayGracePeriod)
+        case .sendFinalGoAway:
+            self.session.rejectsNewStreams = true
+            self.session.sendGoAway(lastStream: self.session.lastStream)
             self.flushLater()
         case .end:
             // A slow client may still be reading the last response.
-            self.arm(self.listener.settings.idleTimeout)
+            self.setDeadline(self.listener.settings.idleTimeout)
             self.session.end(.noError)
             self.flushLater()
         case .close: self.closeNow()
         }
     }
 
-    private func arm(_ nanoseconds: UInt64) {
+    private func setDeadline(_ nanoseconds: UInt64) {
         // Nothing would remove a closed connection from the timer wheel again.
-        guard self.bytes != nil else { return }
+        guard self.transport != nil else { return }
         self.worker.timers.set(self, now: self.worker.now, after: nanoseconds)
     }
 
     /// Closes the connection when all is written and the client has had a chance to read it.
     override func sessionEnded() {
         // Unless it was asked to end, the session has detected a protocol error or abuse by the client.
-        if let abuse = self.session.abuse { self.note(abuse) }
-        self.isFault = self.machine.failed() == .end || (self.session.endCode ?? .noError) != .noError
-        self.arm(self.isFault ? Self.failedTime : self.listener.settings.idleTimeout)
-        self.bytes?.endOutput()
+        if let abuse = self.session.abuse { self.recordAbuse(abuse) }
+        self.hasFailed = self.machine.failed() == .end || (self.session.endCode ?? .noError) != .noError
+        self.setDeadline(self.hasFailed ? Self.errorLingerTimeout : self.listener.settings.idleTimeout)
+        self.transport?.endOutput()
     }
 
     /// Records why the client is being disconnected, for the log.
-    func note(_ abuse: ClientAbuse) {
+    func recordAbuse(_ abuse: ClientAbuse) {
         self.worker.abuses.add(abuse, by: self.peer)
     }
 
-    override func outputEnded() { if !self.isFault { self.arm(Self.endingTime) } }
+    override func outputEnded() { if !self.hasFailed { self.setDeadline(Self.lingerTimeout) } }
 
-    func closeIfQuiet(for quiet: UInt64, now: UInt64) {
+    func closeIfIdle(for quiet: UInt64, now: UInt64) {
         guard self.machine.state == .serving, self.machine.streams == 0, now &- self.idleSince >= quiet,
-            self.bytes?.queuedBytes == 0
+            self.transport?.queuedBytes == 0
         else { return }
-        self.perform(self.machine.refuse())
+        self.perform(self.machine.refuseNewStreams())
     }
 
     func closeNow() {
         self.flushSession()
-        self.bytes?.close()
+        self.transport?.close()
     }
 
     override func deadlineReached(now: UInt64) { self.perform(self.machine.deadlinePassed()) }
@@ -162,7 +162,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
             return
         }
         self.discardedBytes += bytes.readableBytes
-        if self.discardedBytes > Self.discardedMax { self.closeNow() }
+        if self.discardedBytes > Self.maxDiscardedBytes { self.closeNow() }
     }
 
     override func becameWritable() {
@@ -173,7 +173,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     override func inputEnded() {
         self.perform(self.machine.inputClosed())
         for tunnel in self.tunnels { tunnel.connectionFinished() }
-        for stream in self.session.streams { (stream.user as? DownstreamStream)?.inputClosed() }
+        for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.inputClosed() }
     }
 
     override func connectionEnded(_ error: (any Error)?) {
@@ -182,6 +182,6 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
         self.worker.timers.remove(self)
         self.worker.remove(self)
         self.listener.metrics.connections -= 1
-        self.peer.announced.drop()
+        self.peer.perClientUpstreams.closeAll()
     }
 }

@@ -10,8 +10,8 @@ enum HTTP2Handover {
     /// Returns whether input rejected as HTTP/1 starts the preface, and switches to HTTP/2 once that is complete.
     ///
     /// This applies to cleartext only; TLS uses ALPN.
-    static func isSeen(by client: ClientConnection) -> Bool {
-        guard !client.isSecure, client.stream == nil, client.listener.settings.speaksHTTP2, !client.hasServed,
+    static func detectPreface(on client: ClientConnection) -> Bool {
+        guard !client.isSecure, client.stream == nil, client.listener.settings.isHTTP2Enabled, !client.hasServedRequest,
             let bytes = client.input.bytes
         else { return false }
         let preface = UnsafeRawBufferPointer(
@@ -20,11 +20,11 @@ enum HTTP2Handover {
         )
         let count = min(bytes.readableBytes, preface.count)
         guard bytes.readableBytesView.prefix(count).elementsEqual(preface.prefix(count)) else { return false }
-        if count == preface.count { self.change(client) } else { client.input.progress.reset() }
+        if count == preface.count { self.switchToHTTP2(client) } else { client.input.progress.reset() }
         return true
     }
 
-    static func change(_ client: ClientConnection) {
+    static func switchToHTTP2(_ client: ClientConnection) {
         guard let bytes = client.connection else { return }
         let connection = DownstreamHTTP2(client)
         let first = client.input.bytes.take()

@@ -8,34 +8,34 @@ import NIOCore
 class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     final let session: HTTP2Session
     /// The socket or TLS transport; nil before it starts and after it closes.
-    final private(set) var bytes: Connection?
+    final private(set) var transport: Connection?
     /// Whether frames may be sent.
     ///
     /// Until then they are queued.
     final var isReady = false
-    private final let pieceSize: Int
+    private final let maxWriteSize: Int
     /// Whether ``sessionEnded()`` was called.
-    private final var isEndTold = false
+    private final var didReportEnd = false
 
     /// Creates a connection with a write size that suits its transport.
     ///
     /// A TLS write holds two records, since the TLS library retains a buffer as large as its largest flush. A cleartext
     /// write holds a 64 KiB response with its frame headers.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
-        self.session = HTTP2Session(configuration, isSecure: isSecure, workspace: worker.frames.workspace)
-        self.pieceSize = isSecure ? TLSWriteQueue.sizeMax : 4 * (16_384 + 9) + 1_024
+        self.session = HTTP2Session(configuration, isSecure: isSecure, bufferPool: worker.frames.workspace)
+        self.maxWriteSize = isSecure ? TLSWriteQueue.sizeMax : 4 * (16_384 + 9) + 1_024
         super.init(worker: worker)
     }
 
     final func use(_ bytes: Connection) {
-        self.bytes = bytes
-        bytes.user = self
+        self.transport = bytes
+        bytes.delegate = self
     }
 
     /// Detaches the transport so that another object can use it.
-    final func takeBytes() -> Connection? {
-        let bytes = self.bytes.take()
-        bytes?.user = nil
+    final func takeTransport() -> Connection? {
+        let bytes = self.transport.take()
+        bytes?.delegate = nil
         return bytes
     }
 
@@ -47,7 +47,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
         let now = self.worker.now
         data.withUnsafeReadableBytes { self.session.receive($0, now: now) }
         self.framesArrived()
-        self.session.tellUsers()
+        self.session.dispatchEvents()
         if self.session.hasOutput || self.session.isOver { self.flushLater() }
     }
 
@@ -56,20 +56,20 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     final override func flushSession() {
         // Frames written now are included in this flush.
         self.isFlushDue = true
-        self.turnBegins()
+        self.willFlush()
         self.isFlushDue = false
-        while self.isReady, let bytes = self.bytes, bytes.isWritable {
-            var piece = self.worker.frames.takePiece(self.pieceSize)
-            piece.writeWithUnsafeMutableBytes(minimumWritableBytes: self.pieceSize) {
-                self.session.produce(into: UnsafeMutableRawBufferPointer(rebasing: $0.prefix(self.pieceSize)))
+        while self.isReady, let bytes = self.transport, bytes.isWritable {
+            var buffer = self.worker.frames.takeBuffer(self.maxWriteSize)
+            buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: self.maxWriteSize) {
+                self.session.produce(into: UnsafeMutableRawBufferPointer(rebasing: $0.prefix(self.maxWriteSize)))
             }
-            if piece.readableBytes > 0 { bytes.send(piece) }
-            self.worker.frames.giveBack(piece)
-            guard self.session.hasMore else { break }
+            if buffer.readableBytes > 0 { bytes.send(buffer) }
+            self.worker.frames.recycle(buffer)
+            guard self.session.hasMoreOutput else { break }
         }
-        self.session.tellUsers()
-        guard self.session.isOver, !self.isEndTold, self.bytes != nil else { return }
-        self.isEndTold = true
+        self.session.dispatchEvents()
+        guard self.session.isOver, !self.didReportEnd, self.transport != nil else { return }
+        self.didReportEnd = true
         self.sessionEnded()
     }
 
@@ -77,15 +77,15 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     func framesArrived() {}
 
     /// Called at the end of an event loop's iteration, before the session is asked for its output.
-    func turnBegins() {}
+    func willFlush() {}
 
-    final override var untakenBytes: Int { self.bytes?.isWritable == false ? self.bytes?.untakenBytes ?? 0 : 0 }
+    final override var unsentBytes: Int { self.transport?.isWritable == false ? self.transport?.unacknowledgedBytes ?? 0 : 0 }
 
     // MARK: Events of the connection
 
     func connected() {}
-    func secured(_ agreed: String?) {}
-    func told(_ event: Any) {}
+    func tlsEstablished(_ agreed: String?) {}
+    func userEventTriggered(_ event: Any) {}
     func received(_ bytes: ByteBuffer) { self.use(bytes) }
     func inputEnded() {}
     func outputEnded() {}
@@ -93,14 +93,14 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Always keeps reading, to receive WINDOW_UPDATE frames.
     ///
     /// Stream flow control provides the back-pressure.
-    final func readEnded() { self.bytes?.read() }
+    final func readEnded() { self.transport?.read() }
 
     func becameWritable() { self.flushLater() }
 
     /// Ends all streams when the transport closes.
     func connectionEnded(_ error: (any Error)?) {
         self.session.connectionEnded()
-        self.bytes = nil
+        self.transport = nil
     }
 }
 
@@ -108,14 +108,14 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
 final class HTTP2SharedBuffers {
     let workspace = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
     /// Nil while it is in use.
-    private var piece: ByteBuffer?
+    private var buffer: ByteBuffer?
 
     /// Returns an empty buffer of at least `size` bytes, reusing the previous one if it was fully sent.
-    func takePiece(_ size: Int) -> ByteBuffer {
-        guard var piece = self.piece.take() else { return ByteBufferAllocator().buffer(capacity: size) }
-        piece.clear(minimumCapacity: size)
-        return piece
+    func takeBuffer(_ size: Int) -> ByteBuffer {
+        guard var buffer = self.buffer.take() else { return ByteBufferAllocator().buffer(capacity: size) }
+        buffer.clear(minimumCapacity: size)
+        return buffer
     }
 
-    func giveBack(_ piece: consuming ByteBuffer) { self.piece = piece }
+    func recycle(_ buffer: consuming ByteBuffer) { self.buffer = buffer }
 }

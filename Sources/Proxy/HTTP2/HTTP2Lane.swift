@@ -15,7 +15,7 @@ final class HTTP2ConnectionPool {
     ///
     /// - Returns: False if the backend's address is unknown.
     func open(backend: LoopBackend, for owner: any StreamOwner) -> Bool {
-        if let connection = backend.connections.first(where: { $0.hasRoom && $0.host == owner.host }) {
+        if let connection = backend.connections.first(where: { $0.hasCapacity && $0.host == owner.host }) {
             connection.open(for: owner)
             return true
         }
@@ -45,7 +45,7 @@ final class HTTP2ConnectionPool {
 
     /// Adopts a connection that negotiated HTTP/2, and opens a stream on it for its owner.
     func adopt(_ bytes: Connection, backend: LoopBackend, for owner: any StreamOwner) {
-        backend.speaksText = false
+        backend.usesHTTP1 = false
         let connection = self.add(backend: backend, tls: nil, for: [owner])
         connection.use(bytes)
         connection.opened()
@@ -58,7 +58,7 @@ final class HTTP2ConnectionPool {
         for waiting: [any StreamOwner]
     ) -> UpstreamHTTP2 {
         let host = waiting.first?.host
-        let connection = UpstreamHTTP2(lane: self, pool: self.pool, backend: backend, tls: tls, host: host)
+        let connection = UpstreamHTTP2(connectionPool: self, pool: self.pool, backend: backend, tls: tls, host: host)
         backend.connections.append(connection)
         for owner in waiting { connection.open(for: owner) }
         return connection
@@ -70,7 +70,7 @@ final class HTTP2ConnectionPool {
         self.remove(connection)
         backend.connections.append(connection)
         let idle = backend.connections.filter(\.isIdle)
-        if idle.count > max(1, self.pool.settings.keepalive) { idle[0].leave() }
+        if idle.count > max(1, self.pool.settings.keepalive) { idle[0].drain() }
     }
 
     /// Removes a connection that accepts no more streams.
@@ -79,9 +79,9 @@ final class HTTP2ConnectionPool {
     }
 
     /// Closes a backend's connections once their current streams finish.
-    func drop(_ backend: LoopBackend) {
+    func drain(_ backend: LoopBackend) {
         let connections = backend.connections
         backend.connections = []
-        for connection in connections { connection.leave() }
+        for connection in connections { connection.drain() }
     }
 }

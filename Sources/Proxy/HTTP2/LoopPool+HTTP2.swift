@@ -5,25 +5,25 @@ import Multiplexing
 /// Exchanges with backends that use or may negotiate HTTP/2.
 extension LoopPool {
     /// Returns the HTTP/2 connection pool, or nil if the backend uses HTTP/1.1.
-    func lane(to backend: LoopBackend) -> HTTP2ConnectionPool? { backend.speaksText ? nil : self.http2 }
+    func connectionPool(to backend: LoopBackend) -> HTTP2ConnectionPool? { backend.usesHTTP1 ? nil : self.http2 }
 
     /// Returns the HTTP/2 connection pool, or nil if this exchange must use HTTP/1.1.
-    func lane(to backend: LoopBackend, for exchange: Exchange) -> HTTP2ConnectionPool? {
-        backend.lacksTunnels && Tunnel.isAskedFor(by: exchange) ? nil : self.lane(to: backend)
+    func connectionPool(to backend: LoopBackend, for exchange: Exchange) -> HTTP2ConnectionPool? {
+        backend.lacksExtendedConnect && Tunnel.isRequested(by: exchange) ? nil : self.connectionPool(to: backend)
     }
 
     /// Opens a stream, which the exchange sees as a new connection.
     ///
     /// - Returns: False if the backend's address is unknown.
-    func openStream(_ lane: HTTP2ConnectionPool, backend: LoopBackend, for exchange: Exchange) -> Bool {
+    func openStream(_ connectionPool: HTTP2ConnectionPool, backend: LoopBackend, for exchange: Exchange) -> Bool {
         let upstream = UpstreamHandler(pool: self, backend: backend, host: self.requestedHost(of: exchange.requestHead))
         upstream.exchange = exchange
         exchange.upstream = upstream
-        return lane.open(backend: backend, for: upstream)
+        return connectionPool.open(backend: backend, for: upstream)
     }
 
     /// Opens a dedicated connection after the shared one negotiated HTTP/1.1 and went to another exchange.
-    func connectAgain(_ upstream: UpstreamHandler) {
+    func reconnectWithHTTP1(_ upstream: UpstreamHandler) {
         guard let exchange = upstream.exchange else { return }
         upstream.exchange = nil
         exchange.upstream = nil
@@ -38,20 +38,20 @@ extension UpstreamHandler: StreamOwner {
         let stream = (connection as? StreamConnectionAdapter)?.stream
         self.isStream = stream != nil
         // HTTP/1.1 clients have no never-indexed headers.
-        let names = self.exchange?.connection.stream?.stream.secretNames ?? []
-        if !names.isEmpty { stream?.secretNames = names }
+        let names = self.exchange?.connection.stream?.stream.sensitiveHeaderNames ?? []
+        if !names.isEmpty { stream?.sensitiveHeaderNames = names }
         self.isReused = isReused
-        self.use(connection)
+        self.attach(connection)
         self.connected()
         self.pool.connectEnded(self, .success(()))
     }
 
     /// Keeps the backend's never-indexed response headers out of the client's compression tables too.
-    func secretsArrived(_ names: [[UInt8]]) { self.exchange?.connection.stream?.stream.secretNames = names }
+    func setNeverIndexedHeaders(_ names: [[UInt8]]) { self.exchange?.connection.stream?.stream.sensitiveHeaderNames = names }
 
     func streamFailed(_ error: any Error) {
-        if self.pool.settings.agreesOnProtocol, case HTTP2BackendError.otherProtocol = error {
-            self.pool.connectAgain(self)
+        if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.otherProtocol = error {
+            self.pool.reconnectWithHTTP1(self)
         } else {
             self.pool.connectEnded(self, .failure(error))
         }

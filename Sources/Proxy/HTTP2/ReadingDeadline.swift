@@ -9,7 +9,7 @@ import Multiplexing
 /// Confined to its event loop.
 final class HTTP2StallDeadline: TimedObject {
     private unowned let connection: DownstreamHTTP2
-    private var untakenBytes = -1
+    private var unsentBytes = -1
 
     init(_ connection: DownstreamHTTP2) {
         self.connection = connection
@@ -18,13 +18,13 @@ final class HTTP2StallDeadline: TimedObject {
     /// Gives the client more time if it has read anything since this was last called; else closes its connection.
     func extend(now: UInt64) {
         let connection = self.connection
-        let untaken = connection.untakenBytes
-        guard untaken != self.untakenBytes else {
-            connection.note(.unread)
+        let untaken = connection.unsentBytes
+        guard untaken != self.unsentBytes else {
+            connection.recordAbuse(.unreadResponses)
             connection.closeNow()
             return
         }
-        self.untakenBytes = untaken
+        self.unsentBytes = untaken
         connection.worker.timers.set(self, now: now, after: connection.listener.settings.idleTimeout)
     }
 

@@ -5,46 +5,46 @@
 struct HTTP2PingMonitor {
     enum Action: Equatable {
         case none
-        case ask
+        case ping
         /// Open no new streams until the backend sends something.
-        case giveUp
+        case markUnresponsive
     }
 
     /// Nanoseconds between two checks.
-    static let time: UInt64 = 8_000_000_000
-    private static let questionsAtOnce = 2
-    private static let questionSpacing: UInt64 = 330_000_000_000
+    static let checkInterval: UInt64 = 8_000_000_000
+    private static let maxPingBurst = 2
+    private static let minPingInterval: UInt64 = 330_000_000_000
 
     /// Checks since the backend last sent anything.
-    private var looks = 0
+    private var silentChecks = 0
     /// The PINGs sent since the backend last sent anything other than a PING ACK.
-    private var questions = 0
-    private var askedAt: UInt64 = 0
+    private var pingCount = 0
+    private var lastPingTime: UInt64 = 0
 
-    mutating func heard(isAnswer: Bool) {
-        self.looks = 0
-        if !isAnswer { self.questions = 0 }
+    mutating func dataReceived(isPingAck: Bool) {
+        self.silentChecks = 0
+        if !isPingAck { self.pingCount = 0 }
     }
 
     /// Runs a periodic check.
     ///
     /// `expectsData` is true if the backend has something to respond to.
-    mutating func look(isAwaited: Bool, now: UInt64) -> Action {
-        guard isAwaited else {
-            self.looks = 0
+    mutating func check(expectsData: Bool, now: UInt64) -> Action {
+        guard expectsData else {
+            self.silentChecks = 0
             return .none
         }
-        self.looks += 1
-        switch self.looks {
+        self.silentChecks += 1
+        switch self.silentChecks {
         case 2:
-            guard self.questions < Self.questionsAtOnce || now &- self.askedAt >= Self.questionSpacing else {
-                self.looks = 1
+            guard self.pingCount < Self.maxPingBurst || now &- self.lastPingTime >= Self.minPingInterval else {
+                self.silentChecks = 1
                 return .none
             }
-            self.questions += 1
-            self.askedAt = now
-            return .ask
-        case 3: return .giveUp
+            self.pingCount += 1
+            self.lastPingTime = now
+            return .ping
+        case 3: return .markUnresponsive
         default: return .none
         }
     }

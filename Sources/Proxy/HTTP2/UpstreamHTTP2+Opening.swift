@@ -18,9 +18,9 @@ extension UpstreamHTTP2 {
     /// Handles the TCP connect.
     ///
     /// A TLS handshake gets the rest of the connect timeout.
-    func accepted() {
-        self.bytes?.read()
-        guard let end = self.opening?.round.end, self.tls != nil else {
+    func transportConnected() {
+        self.transport?.read()
+        guard let end = self.opening?.round.deadline, self.tls != nil else {
             self.opened()
             return
         }
@@ -31,32 +31,32 @@ extension UpstreamHTTP2 {
 
     /// Moves the waiting exchanges to the backend's next address, or fails them if there is none.
     func connectFailed(_ round: AddressFailover) {
-        switch round.failed(self.fault ?? ChannelError.eof, now: self.worker.now) {
+        switch round.failed(self.connectionError ?? ChannelError.eof, now: self.worker.now) {
         case .next(let rest):
             let waiting = self.takeWaiting()
-            self.ended()
-            guard !waiting.isEmpty, !self.lane.connect(rest, backend: self.backend, for: waiting) else { return }
-            for owner in waiting { owner.streamFailed(self.fault ?? ChannelError.eof) }
-        case .over(let reason):
-            self.fault = reason
-            self.ended()
+            self.markClosed()
+            guard !waiting.isEmpty, !self.connectionPool.connect(rest, backend: self.backend, for: waiting) else { return }
+            for owner in waiting { owner.streamFailed(self.connectionError ?? ChannelError.eof) }
+        case .exhausted(let reason):
+            self.connectionError = reason
+            self.markClosed()
         }
     }
 
     /// Closes the connection when the TCP connect or the TLS handshake times out.
-    func openingIsLate(now: UInt64) {
+    func connectTimedOut(now: UInt64) {
         guard let opening = self.opening else { return }
-        self.fault = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- opening.began)))
-        self.bytes?.close(isOrderly: false)
+        self.connectionError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- opening.began)))
+        self.transport?.close(isOrderly: false)
     }
 
     /// Handles the ALPN result.
-    func agreed(on name: String?) {
+    func negotiated(on name: String?) {
         self.tls?.isEstablished = true
         if name == "h2" {
             self.opened()
-        } else if self.pool.settings.agreesOnProtocol {
-            self.handOver()
+        } else if self.pool.settings.negotiatesProtocol {
+            self.fallBackToHTTP1()
         } else {
             self.fail(HTTP2BackendError.otherProtocol)
         }
@@ -65,14 +65,14 @@ extension UpstreamHTTP2 {
     /// Gives the whole connection to the first waiting owner.
     ///
     /// The others open their own HTTP/1.1 connections.
-    private func handOver() {
-        guard let bytes = self.takeBytes() else { return }
+    private func fallBackToHTTP1() {
+        guard let bytes = self.takeTransport() else { return }
         self.opening = nil
-        self.fault = HTTP2BackendError.otherProtocol
+        self.connectionError = HTTP2BackendError.otherProtocol
         self.worker.timers.remove(self)
-        self.backend.speaksText = true
+        self.backend.usesHTTP1 = true
         let waiting = self.takeWaiting()
-        self.ended()
+        self.markClosed()
         self.connectionEnded(nil)
         if let first = waiting.first { first.streamOpened(bytes, isReused: false) } else { bytes.close() }
         for owner in waiting.dropFirst() { owner.streamFailed(HTTP2BackendError.otherProtocol) }

@@ -9,31 +9,31 @@ extension UpstreamHTTP2 {
     ///
     /// A stalled backend keeps its exchanges until they time out, but gets no new ones. If its host does not even
     /// acknowledge TCP data, the connection and its exchanges fail.
-    func lookAtSilence(now: UInt64) {
-        self.worker.timers.set(self, now: now, after: HTTP2PingMonitor.time)
-        let isAwaited = self.isAnswerAwaited || self.bytes.map { $0.untakenBytes > 0 } == true
-        switch self.silence.look(isAwaited: isAwaited, now: now) {
+    func checkLiveness(now: UInt64) {
+        self.worker.timers.set(self, now: now, after: HTTP2PingMonitor.checkInterval)
+        let isAwaited = self.isResponseAwaited || self.transport.map { $0.unacknowledgedBytes > 0 } == true
+        switch self.pingMonitor.check(expectsData: isAwaited, now: now) {
         case .none: break
-        case .ask:
+        case .ping:
             self.session.ping()
             self.flushLater()
-        case .giveUp:
-            if self.bytes?.isUnreachable == true {
+        case .markUnresponsive:
+            if self.transport?.isUnreachable == true {
                 self.fail(IOError(errnoCode: ETIMEDOUT, reason: "HTTP/2"))
             } else {
-                self.isSilent = true
-                self.lane.remove(self)
+                self.isUnresponsive = true
+                self.connectionPool.remove(self)
             }
         }
     }
 
     /// Records activity from the backend, and returns the connection to the pool if it was unresponsive.
-    func heard() {
-        self.silence.heard(isAnswer: self.session.pongs != self.pongs)
-        self.pongs = self.session.pongs
-        self.isAnswerAwaited = false
-        guard self.isSilent else { return }
-        self.isSilent = false
-        if self.takesStreams { self.backend.connections.append(self) }
+    func markResponsive() {
+        self.pingMonitor.dataReceived(isPingAck: self.session.pingAckCount != self.pingAcks)
+        self.pingAcks = self.session.pingAckCount
+        self.isResponseAwaited = false
+        guard self.isUnresponsive else { return }
+        self.isUnresponsive = false
+        if self.acceptsStreams { self.backend.connections.append(self) }
     }
 }

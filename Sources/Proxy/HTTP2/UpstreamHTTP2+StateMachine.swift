@@ -12,7 +12,7 @@ struct UpstreamHTTP2StateMachine {
         /// Finishing existing streams.
         ///
         /// Can transition to ``closed``.
-        case leaving
+        case draining
         case closed
     }
 
@@ -29,7 +29,7 @@ struct UpstreamHTTP2StateMachine {
     private(set) var streams = 0
     /// Whether any stream has finished on this connection.
     private(set) var isUsed = false
-    private let most: Int
+    private let maxStreams: Int
     private var limit: Int
     /// The remaining stream IDs, of which there are at most 2^30 (RFC 9113 section 5.1.1).
     private var streamsLeft: Int
@@ -41,14 +41,14 @@ struct UpstreamHTTP2StateMachine {
     ///
     /// `maxStreams` is the configured concurrency limit, `lastLimit` the backend's last advertised limit on any
     /// connection, and `streamsLeft` the lifetime total.
-    init(most: Int, lastLimit: Int? = nil, streamsLeft: Int = 1 << 29) {
-        self.most = most
-        self.limit = min(most, lastLimit ?? Self.assumedLimit, Self.assumedLimit)
+    init(maxStreams: Int, lastLimit: Int? = nil, streamsLeft: Int = 1 << 29) {
+        self.maxStreams = maxStreams
+        self.limit = min(maxStreams, lastLimit ?? Self.assumedLimit, Self.assumedLimit)
         self.streamsLeft = streamsLeft
     }
 
     /// Whether another exchange may have a stream.
-    var hasRoom: Bool {
+    var hasCapacity: Bool {
         (self.state == .connecting || self.state == .open) && self.streams < self.limit && self.streamsLeft > 0
     }
 
@@ -60,7 +60,7 @@ struct UpstreamHTTP2StateMachine {
     mutating func opened() { if self.state == .connecting { self.state = .open } }
 
     /// Applies the backend's SETTINGS_MAX_CONCURRENT_STREAMS.
-    mutating func limited(to count: Int) { self.limit = min(self.most, count) }
+    mutating func setLimit(to count: Int) { self.limit = min(self.maxStreams, count) }
 
     /// Ends a stream.
     ///
@@ -70,13 +70,13 @@ struct UpstreamHTTP2StateMachine {
         self.isUsed = true
         guard self.streams == 0, self.state != .closed else { return .none }
         if self.state == .open, keepsIdle, self.streamsLeft > 0 { return .keep }
-        return self.leave()
+        return self.drain()
     }
 
     /// Stops accepting new streams.
-    mutating func leave() -> Action {
+    mutating func drain() -> Action {
         guard self.state != .closed else { return .none }
-        self.state = self.streams == 0 ? .closed : .leaving
+        self.state = self.streams == 0 ? .closed : .draining
         return self.streams == 0 ? .close : .none
     }
 

@@ -10,11 +10,11 @@ import NIOCore
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The HTTP/2 settings and limits for backends.
-    static let configuration = HTTP2Configuration(asking: ResponseReader.limits)
+    static let configuration = HTTP2Configuration(responseLimits: ResponseReader.limits)
 
     /// Keeps the unowned connection pool alive.
     let pool: LoopPool
-    unowned(unsafe) let lane: HTTP2ConnectionPool
+    unowned(unsafe) let connectionPool: HTTP2ConnectionPool
     let backend: LoopBackend
     /// Nil for cleartext HTTP/2.
     let tls: TLSConnectionState?
@@ -25,23 +25,23 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The state of connecting; nil once the connection is established.
     var opening: UpstreamHandler.ConnectAttempt?
     private var streamLimit: Int?
-    var silence = HTTP2PingMonitor()
+    var pingMonitor = HTTP2PingMonitor()
     /// The session's PING ACK count when the backend last sent data.
-    var pongs = 0
+    var pingAcks = 0
     /// Whether the backend has sent nothing since the last exchange began.
-    var isAnswerAwaited = false
+    var isResponseAwaited = false
     /// Whether the connection was taken out of the pool because the backend is silent.
-    var isSilent = false
-    var fault: (any Error)?
+    var isUnresponsive = false
+    var connectionError: (any Error)?
 
-    init(lane: HTTP2ConnectionPool, pool: LoopPool, backend: LoopBackend, tls: TLSConnectionState?, host: String?) {
-        self.lane = lane
+    init(connectionPool: HTTP2ConnectionPool, pool: LoopPool, backend: LoopBackend, tls: TLSConnectionState?, host: String?) {
+        self.connectionPool = connectionPool
         self.pool = pool
         self.backend = backend
         self.tls = tls
         self.host = host
         self.machine = UpstreamHTTP2StateMachine(
-            most: pool.settings.concurrentStreams,
+            maxStreams: pool.settings.concurrentStreams,
             lastLimit: backend.streamLimit
         )
         super.init(Self.configuration, worker: pool.worker, isSecure: pool.shared.tls != nil)
@@ -50,28 +50,28 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// Marks the HTTP/2 connection as established.
     func opened() {
         // A draining connection still serves the exchanges that were already waiting.
-        guard self.machine.state == .connecting || !self.waiting.isEmpty, self.bytes != nil else { return }
+        guard self.machine.state == .connecting || !self.waiting.isEmpty, self.transport != nil else { return }
         self.opening = nil
         self.machine.opened()
         self.isReady = true
-        self.watchSilence()
+        self.scheduleLivenessCheck()
         self.flushLater()
     }
 
-    private func watchSilence() { self.worker.timers.set(self, now: self.worker.now, after: HTTP2PingMonitor.time) }
+    private func scheduleLivenessCheck() { self.worker.timers.set(self, now: self.worker.now, after: HTTP2PingMonitor.checkInterval) }
 
     // MARK: Streams
 
     /// Whether another exchange may have a stream now.
-    var hasRoom: Bool { self.machine.hasRoom && self.bytes?.isWritable != false }
+    var hasCapacity: Bool { self.machine.hasCapacity && self.transport?.isWritable != false }
 
     /// Whether the connection is open and has no streams.
     var isIdle: Bool { self.machine.state == .open && self.machine.streams == 0 }
 
     /// Whether new streams may start, subject to capacity.
-    var takesStreams: Bool { self.machine.state == .open }
+    var acceptsStreams: Bool { self.machine.state == .open }
 
-    var isOver: Bool { self.machine.state == .closed }
+    var isClosed: Bool { self.machine.state == .closed }
 
     /// Queues a stream request.
     ///
@@ -79,9 +79,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     func open(for owner: any StreamOwner) {
         self.machine.streamBegan()
         self.waiting.append(owner)
-        self.isAnswerAwaited = true
+        self.isResponseAwaited = true
         guard self.isReady else { return }
-        if self.machine.streams == 1 { self.watchSilence() }
+        if self.machine.streams == 1 { self.scheduleLivenessCheck() }
         self.flushLater()
     }
 
@@ -93,10 +93,10 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     }
 
     /// Opens streams for the waiting owners.
-    override func turnBegins() {
+    override func willFlush() {
         while self.isReady, !self.waiting.isEmpty {
             for owner in self.takeWaiting() {
-                guard !self.isOver else {
+                guard !self.isClosed else {
                     // The connection closed before the backend saw this request, so it is safe to retry.
                     owner.streamFailed(HTTP2BackendError.refused)
                     continue
@@ -107,15 +107,15 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     }
 
     func streamEnded() {
-        let keepsIdle = !self.isSilent && self.pool.mayKeep(backend: self.backend)
+        let keepsIdle = !self.isUnresponsive && self.pool.allowsKeepAlive(backend: self.backend)
         self.perform(self.machine.streamEnded(keepsIdle: keepsIdle))
-        if self.host != nil, self.isIdle { self.lane.becameIdle(self) }
+        if self.host != nil, self.isIdle { self.connectionPool.becameIdle(self) }
     }
 
     // MARK: Closing
 
     /// Stops accepting streams, and closes once the current ones finish.
-    func leave() { self.perform(self.machine.leave()) }
+    func drain() { self.perform(self.machine.drain()) }
 
     private func perform(_ action: UpstreamHTTP2StateMachine.Action) {
         switch action {
@@ -127,78 +127,78 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
 
     private func close() {
         self.flushSession()
-        self.bytes?.close()
+        self.transport?.close()
     }
 
     /// Handles the connect timeout, the liveness check or the idle timeout, depending on the state.
     override func deadlineReached(now: UInt64) {
         if self.opening != nil {
-            self.openingIsLate(now: now)
+            self.connectTimedOut(now: now)
         } else if self.machine.streams > 0 {
-            self.lookAtSilence(now: now)
+            self.checkLiveness(now: now)
         } else {
-            self.leave()
+            self.drain()
         }
     }
 
     /// Closes the connection with an error.
     func fail(_ error: any Error) {
-        self.fault = self.fault ?? error
-        self.ended()
+        self.connectionError = self.connectionError ?? error
+        self.markClosed()
         self.close()
     }
 
     /// Fails the connection after a protocol error or when the backend ends the session.
-    override func sessionEnded() { if !self.isOver { self.fail(ProtocolViolation()) } }
+    override func sessionEnded() { if !self.isClosed { self.fail(ProtocolViolation()) } }
 
     /// The backend does not speak valid HTTP/2.
     private struct ProtocolViolation: Error {}
 
     /// Removes the connection from the pool and fails the owners waiting for a stream.
-    func ended() {
+    func markClosed() {
         self.machine.closed()
-        self.lane.remove(self)
-        let reason: any Error = self.isReady ? HTTP2BackendError.refused : self.fault ?? ChannelError.eof
+        self.connectionPool.remove(self)
+        let reason: any Error = self.isReady ? HTTP2BackendError.refused : self.connectionError ?? ChannelError.eof
         for owner in self.takeWaiting() { owner.streamFailed(reason) }
     }
 
     // MARK: Events of the connection
 
-    override func connected() { self.accepted() }
+    override func connected() { self.transportConnected() }
 
-    override func secured(_ agreed: String?) { self.agreed(on: agreed) }
+    override func tlsEstablished(_ agreed: String?) { self.negotiated(on: agreed) }
 
     override func inputEnded() {
         // Owners that wait must not get a stream in what is left of this iteration.
-        if self.isReady { self.ended() }
-        self.bytes?.close()
+        if self.isReady { self.markClosed() }
+        self.transport?.close()
     }
 
     override func connectionEnded(_ error: (any Error)?) {
         self.worker.timers.remove(self)
-        self.fault = self.fault ?? error
+        self.connectionError = self.connectionError ?? error
         if self.tls != nil, self.opening?.isAccepted != false {
             let (name, isSecured) = (self.backend.shared.name, self.tls?.isEstablished == true)
-            self.pool.shared.tls?.connectionEnded(self.fault, at: name, host: self.host, isSecured: isSecured)
+            self.pool.shared.tls?.connectionEnded(self.connectionError, at: name, host: self.host, isSecured: isSecured)
         }
         if let opening = self.opening.take(), !opening.isAccepted {
             self.connectFailed(opening.round)
         } else {
-            self.ended()
+            self.markClosed()
         }
         super.connectionEnded(error)
         self.worker.timers.remove(self)
     }
 
     override func framesArrived() {
-        self.heard()
+        self.markResponsive()
         if let limit = self.session.streamLimit, limit != self.streamLimit {
             self.streamLimit = limit
-            self.machine.limited(to: limit)
+            self.machine.setLimit(to: limit)
             self.backend.streamLimit = limit
         }
-        guard self.session.isLeaving, self.machine.state == .open else { return }
-        self.lane.remove(self)
-        self.leave()
+        guard self.session.hasReceivedGoAway, self.machine.state == .open else { return }
+        self.connectionPool.remove(self)
+        self.drain()
     }
 }

@@ -7,7 +7,7 @@ import NIOCore
 /// One stream of an HTTP/2 connection to a backend, which serves one exchange.
 final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     /// How long to wait for END_STREAM after a complete response.
-    private static let endTime = TimeAmount.seconds(5)
+    private static let endStreamTimeout = TimeAmount.seconds(5)
 
     private let connection: UpstreamHTTP2
     private var endDeadline: Scheduled<Void>?
@@ -15,18 +15,18 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     init(connection: UpstreamHTTP2) {
         self.connection = connection
         super.init(connection.session.makeStream(), of: connection)
-        self.stream.user = self
+        self.stream.delegate = self
     }
 
     override func streamChanged(_ news: StreamEvents) {
-        if news.contains(.noTunnels) { self.fail(.noTunnels) }
-        if !self.stream.secretNames.isEmpty {
-            (self.user as? UpstreamHandler)?.secretsArrived(self.stream.secretNames)
+        if news.contains(.extendedConnectUnsupported) { self.fail(.noTunnels) }
+        if !self.stream.sensitiveHeaderNames.isEmpty {
+            (self.delegate as? UpstreamHandler)?.setNeverIndexedHeaders(self.stream.sensitiveHeaderNames)
         }
         // Deliver the response data received before the error.
         super.streamChanged(news.subtracting(.closed))
-        if news.contains(.fault), let fault = self.stream.fault {
-            self.fail(.malformed(InvalidResponseError(fault.rule.rule, field: fault.field)))
+        if news.contains(.malformed), let failure = self.stream.violation {
+            self.fail(.malformed(InvalidResponseError(failure.rule.rule, header: failure.field)))
         }
         if news.contains(.closed) { super.streamChanged(.closed) }
     }
@@ -34,24 +34,24 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     private func fail(_ failure: HTTP2BackendError) {
         // Keep the first failure, which is the cause.
         self.failure = self.failure ?? failure
-        self.leave()
+        self.cancel()
     }
 
     /// Whether the backend has finished sending through a tunnel.
     override var hasFinished: Bool { self.stream.isTunnel && self.stream.isMessageComplete }
 
-    override func messageIsBroken() { self.fail(.reset) }
+    override func handleInvalidOutput() { self.fail(.reset) }
 
-    override func leave() {
+    override func cancel() {
         // The response is complete, but END_STREAM may follow in a separate frame. Wait for it, since a reset would
         // count against the backend's reset limit.
-        guard self.stream.isSent, self.stream.isMessageWhole, !self.stream.isMessageComplete, self.isOpen else {
-            super.leave()
+        guard self.stream.isSent, self.stream.hasReceivedFullBody, !self.stream.isMessageComplete, self.isOpen else {
+            super.cancel()
             return
         }
         guard self.endDeadline == nil else { return }
-        self.endDeadline = self.connection.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endTime) {
-            self.stream.leave()
+        self.endDeadline = self.connection.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endStreamTimeout) {
+            self.stream.abandon()
             self.connection.flushLater()
         }
     }
@@ -59,11 +59,11 @@ final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     override func willEnd() {
         self.endDeadline?.cancel()
         self.endDeadline = nil
-        if !self.stream.isMessageComplete, self.stream.fault == nil {
-            if let fault = self.connection.fault {
+        if !self.stream.isMessageComplete, self.stream.violation == nil {
+            if let failure = self.connection.connectionError {
                 // When the whole connection broke, its error says why.
-                self.failure = self.failure ?? fault
-            } else if !self.connection.isOver {
+                self.failure = self.failure ?? failure
+            } else if !self.connection.isClosed {
                 let isRefused = self.stream.closeCode == .refusedStream
                 self.failure = self.failure ?? (isRefused ? HTTP2BackendError.refused : .reset)
             }

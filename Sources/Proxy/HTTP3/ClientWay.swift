@@ -20,25 +20,25 @@ struct QUICClientPath {
 ///
 /// During connection migration, QUIC sends to both the old and the new address.
 struct QUICClientPaths {
-    private static let countMax = 4
+    private static let maxCount = 4
 
     /// The oldest first; never empty.
-    private var ways: [QUICClientPath]
+    private var paths: [QUICClientPath]
 
-    init(_ first: QUICClientPath) { self.ways = [first] }
+    init(_ first: QUICClientPath) { self.paths = [first] }
 
     /// Records a packet's path.
     ///
     /// `current` is the connection's active address, which spoofed packets must not evict.
-    mutating func note(_ way: QUICClientPath, present: @autoclosure () -> RawSocketAddress) {
-        if let index = self.ways.firstIndex(where: { $0.path.client == way.path.client }) {
-            self.ways[index] = way
+    mutating func record(_ clientPath: QUICClientPath, current: @autoclosure () -> RawSocketAddress) {
+        if let index = self.paths.firstIndex(where: { $0.path.client == clientPath.path.client }) {
+            self.paths[index] = clientPath
             return
         }
-        if self.ways.count == Self.countMax { self.ways.remove(at: self.ways[0].path.client == present() ? 1 : 0) }
-        self.ways.append(way)
+        if self.paths.count == Self.maxCount { self.paths.remove(at: self.paths[0].path.client == current() ? 1 : 0) }
+        self.paths.append(clientPath)
     }
 
     /// Returns the path for an address, or nil if it was evicted.
-    func way(to client: RawSocketAddress) -> QUICClientPath? { self.ways.first { $0.path.client == client } }
+    func path(to client: RawSocketAddress) -> QUICClientPath? { self.paths.first { $0.path.client == client } }
 }

@@ -28,14 +28,14 @@ extension ProxyServer {
         }
     }
 
-    func startQUIC(_ ports: [QUICSockets], of name: String, entrances: [ConnectionDispatcher]) async -> [QUICAcceptor] {
+    func startQUIC(_ ports: [QUICSockets], of name: String, dispatchers: [ConnectionDispatcher]) async -> [QUICAcceptor] {
         var acceptors: [QUICAcceptor] = []
         for sockets in ports {
             let accepting = self.cluster.accepting
             acceptors.append(
                 await QUICAcceptor.start(
                     sockets,
-                    entrances: entrances,
+                    dispatchers: dispatchers,
                     shared: self.quic,
                     accepting: accepting,
                     logger: self.logger
@@ -54,7 +54,7 @@ extension ProxyServer {
         var bound = bound
         for (index, open) in self.state.withLockedValue({ $0.listeners }).enumerated() {
             let ports = bound.removeValue(forKey: open.name) ?? []
-            let started = await self.startQUIC(ports, of: open.name, entrances: open.entrances)
+            let started = await self.startQUIC(ports, of: open.name, dispatchers: open.dispatchers)
             let ended = self.state.withLockedValue { state in
                 state.listeners[index].quic += started
                 guard state.isClosing || !open.configured.http3 else { return [] as [QUICAcceptor] }

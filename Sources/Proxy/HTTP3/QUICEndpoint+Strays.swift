@@ -7,30 +7,30 @@ import NIOCore
 /// Packets for unknown connections: forwarded to the owning host, or answered with a stateless reset.
 extension QUICEndpoint {
     /// The Ethernet MTU.
-    private static let forwardedMax = 1_500
+    private static let maxForwardedSize = 1_500
 
-    func takeStray(_ packet: QUICPacket, id: ConnectionID, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
+    func handleStray(_ packet: QUICPacket, id: ConnectionID, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         guard let kind = id.kind, let keys = self.shared.keys else { return self.count(.dropped) }
         guard kind == .client else {
             // Never unwrap a packet that was itself relayed, so that packets cannot loop between hosts.
-            guard way.relay == nil, let relayed = RelayedPacket(packet.datagram, keys: keys) else {
+            guard clientPath.relay == nil, let relayed = RelayedPacket(packet.datagram, keys: keys) else {
                 return self.count(.dropped)
             }
-            return self.unwrap(relayed, kind, from: way.path.client, now: now)
+            return self.unwrap(relayed, kind, from: clientPath.path.client, now: now)
         }
         // Every node can compute a stateless reset token. If one did so for a live connection, an attacker could kill
         // that connection by replaying one of its packets to the node (RFC 9000 section 21.11).
         for key in keys.all {
-            let home = key.home(of: id)
-            switch home == self.home ? nil : self.shared.whereabouts(of: home.owner) {
+            let home = key.socketGroup(of: id)
+            switch home == self.home ? nil : self.shared.status(of: home.owner) {
             case nil where home == self.home && (id.slot == self.slot || self.sockets.isFree(id.slot)), .gone:
-                return self.answer(.reset, by: way, now: now) { packet.writeReset(to: $0, key: key) }
-            case .living(var address) where way.relay == nil && packet.datagram.count <= Self.forwardedMax:
-                guard self.forwards.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
+                return self.sendStateless(.reset, by: clientPath, now: now) { packet.writeStatelessReset(to: $0, key: key) }
+            case .alive(var address) where clientPath.relay == nil && packet.datagram.count <= Self.maxForwardedSize:
+                guard self.forwardLimit.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
                 address.port = Int(home.port)
                 self.count(.forwarded)
                 let owner = QUICClientPath.Relay(address: address, slot: id.slot)
-                return self.pass(packet.datagram, as: .forwarded, of: way.path, congestion: congestion, to: owner)
+                return self.relayPacket(packet.datagram, as: .forwarded, of: clientPath.path, ecn: ecn, to: owner)
             default: continue
             }
         }
@@ -38,17 +38,17 @@ extension QUICEndpoint {
     }
 
     /// Sends a packet from or for a client to another host.
-    func pass(
+    func relayPacket(
         _ packet: UnsafeRawBufferPointer,
         as kind: ConnectionID.Kind,
         of path: DatagramPath,
-        congestion: UInt8,
+        ecn: UInt8,
         to host: QUICClientPath.Relay
     ) {
         guard let keys = self.shared.keys else { return }
         let relayed = RelayedPacket(
-            entrance: (self.home.port, self.slot),
-            congestion: congestion,
+            ingress: (self.home.port, self.slot),
+            ecn: ecn,
             addresses: withUnsafeBytes(of: path) { Array($0) },
             packet: Array(packet)
         )
@@ -62,15 +62,15 @@ extension QUICEndpoint {
         let path = relayed.addresses.withUnsafeBytes { $0.loadUnaligned(as: DatagramPath.self) }
         guard kind == .forwarded else {
             guard relayed.packet.count <= QUICPacket.sizeMax else { return self.count(.dropped) }
-            self.worker.packets.room.copyMemory(from: relayed.packet, byteCount: relayed.packet.count)
+            self.worker.packets.buffer.copyMemory(from: relayed.packet, byteCount: relayed.packet.count)
             self.count(.returned)
-            return self.send(relayed.packet.count, by: QUICClientPath(path: path), congestion: relayed.congestion)
+            return self.send(relayed.packet.count, by: QUICClientPath(path: path), ecn: relayed.ecn)
         }
-        guard let address = try? SocketAddress(ipAddress: host.addressText, port: Int(relayed.entrance.port)) else {
+        guard let address = try? SocketAddress(ipAddress: host.addressText, port: Int(relayed.ingress.port)) else {
             return
         }
-        let way = QUICClientPath(path: path, relay: QUICClientPath.Relay(address: address, slot: relayed.entrance.slot))
-        relayed.packet.withUnsafeBytes { self.take($0, by: way, congestion: relayed.congestion, now: now) }
+        let clientPath = QUICClientPath(path: path, relay: QUICClientPath.Relay(address: address, slot: relayed.ingress.slot))
+        relayed.packet.withUnsafeBytes { self.handleDatagram($0, by: clientPath, ecn: relayed.ecn, now: now) }
     }
 }
 
@@ -118,7 +118,7 @@ enum QUICPacketOutcome: Int, CaseIterable {
     case retry
     case refused
     case reset
-    case otherVersion
+    case versionNegotiation
     /// Dropped by the rate limit on stateless responses or forwarding.
     case limited
     case dropped
@@ -134,7 +134,7 @@ enum QUICPacketOutcome: Int, CaseIterable {
         case .retry: "retry"
         case .refused: "refused"
         case .reset: "reset"
-        case .otherVersion: "other_version"
+        case .versionNegotiation: "other_version"
         case .limited: "limited"
         case .dropped: "dropped"
         case .unsent: "unsent"

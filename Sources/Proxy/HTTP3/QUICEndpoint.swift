@@ -11,9 +11,9 @@ import Synchronization
 /// Confined to its event loop.
 final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// The number of concurrent handshakes, across all loops, above which clients must validate their address.
-    private static let unprovenMax = 100
+    private static let retryThreshold = 100
     /// The maximum number of reads used to empty the socket's queue when draining.
-    private static let lastCallsMax = 256
+    private static let maxFinalReads = 256
 
     let sockets: QUICSockets
     let slot: Int
@@ -21,12 +21,12 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     let listener: LoopListener
     let shared: QUICSharedState
     let home: QUICSocketGroupID
-    let outlet: DatagramReplySocket
+    let replySocket: DatagramReplySocket
     var identities = QUICCertificateCache()
     var relay: QUICRelay
-    private var answers = EventRateLimiter(burst: 10_000, perSecond: 10_000)
+    private var statelessResponseLimit = EventRateLimiter(burst: 10_000, perSecond: 10_000)
     /// Rate-limits the packets forwarded to other hosts.
-    var forwards = EventRateLimiter(burst: 50_000, perSecond: 50_000)
+    var forwardLimit = EventRateLimiter(burst: 50_000, perSecond: 50_000)
     /// The connections, keyed by each of their connection IDs.
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
     /// The connections with a handshake in progress, oldest first.
@@ -34,26 +34,26 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// The unowned slots that this endpoint also reads.
     private var freeSlots: [Int: UnownedSlotReader] = [:]
     /// Whether the endpoint rejects new connections and closes after its last one.
-    private var isLeaving = false
+    private var isDrainRequested = false
     private var isClosed = false
 
-    init(_ sockets: QUICSockets, slot: Int, entrance: ConnectionDispatcher, shared: QUICSharedState) {
+    init(_ sockets: QUICSockets, slot: Int, dispatcher: ConnectionDispatcher, shared: QUICSharedState) {
         self.sockets = sockets
         self.slot = slot
-        self.worker = entrance.worker
-        self.listener = entrance.listener
+        self.worker = dispatcher.worker
+        self.listener = dispatcher.listener
         self.shared = shared
         self.home = shared.home(of: sockets)
         self.relay = QUICRelay(from: sockets.address)
-        self.outlet = DatagramReplySocket(socket: sockets.descriptors[slot], isIPv6: sockets.address.protocol == .inet6) {
-            entrance.listener.metrics.countPackets($0, .unsent)
+        self.replySocket = DatagramReplySocket(socket: sockets.descriptors[slot], isIPv6: sockets.address.protocol == .inet6) {
+            dispatcher.listener.metrics.countPackets($0, .unsent)
         }
         super.init()
     }
 
     func begin() {
         self.worker.datagrams?.add(self)
-        _ = self.worker.sockets.watch(self.outlet.socket, for: self)
+        _ = self.worker.sockets.watch(self.replySocket.socket, for: self)
     }
 
     func count(_ outcome: QUICPacketOutcome) { self.listener.metrics.countPackets(1, outcome) }
@@ -61,7 +61,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     // MARK: Input
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
-        _ = self.receive(from: self.outlet.socket, now: now)
+        _ = self.receive(from: self.replySocket.socket, now: now)
     }
 
     /// Receives a batch of datagrams, and returns whether there were any.
@@ -71,38 +71,38 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         else { return false }
         if !self.sockets.hasPackets.load(ordering: .relaxed) { self.sockets.hasPackets.store(true, ordering: .relaxed) }
         for slot in slots where !self.isClosed {
-            let remarks = batch.remarks(slot)
-            let arrival = batch.arrival(slot, remarks)
-            let way = QUICClientPath(path: DatagramPath(client: batch.sender(slot), local: remarks.local))
+            let control = batch.controlMessages(slot)
+            let arrival = batch.received(slot, control)
+            let clientPath = QUICClientPath(path: DatagramPath(client: batch.sender(slot), local: control.local))
             var rest = batch.content(slot, arrival)[...]
             while !rest.isEmpty {
                 let datagram = arrival.segmentSize > 0 ? rest.prefix(arrival.segmentSize) : rest
-                self.take(UnsafeRawBufferPointer(rebasing: datagram), by: way, congestion: remarks.congestion, now: now)
+                self.handleDatagram(UnsafeRawBufferPointer(rebasing: datagram), by: clientPath, ecn: control.ecn, now: now)
                 rest = rest.dropFirst(datagram.count)
             }
         }
-        batch.makeReady(slots)
+        batch.reset(slots)
         return true
     }
 
-    func take(_ datagram: UnsafeRawBufferPointer, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
+    func handleDatagram(_ datagram: UnsafeRawBufferPointer, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         guard let packet = QUICPacket(datagram) else { return self.count(.dropped) }
         guard packet.form != .otherVersion else {
-            return self.answer(.otherVersion, by: way, now: now) { packet.writeVersions(to: $0) }
+            return self.sendStateless(.versionNegotiation, by: clientPath, now: now) { packet.writeVersionNegotiation(to: $0) }
         }
         guard let id = packet.id else { return self.count(.dropped) }
         if let connection = self.connections[id] {
-            self.count(way.relay == nil ? .received : .relayed)
-            connection.receive(datagram, by: way, congestion: congestion, now: now)
+            self.count(clientPath.relay == nil ? .received : .relayed)
+            connection.receive(datagram, by: clientPath, ecn: ecn, now: now)
         } else if packet.form == .long {
-            self.admit(packet, id: id, by: way, congestion: congestion, now: now)
+            self.admit(packet, id: id, by: clientPath, ecn: ecn, now: now)
         } else {
-            self.takeStray(packet, id: id, by: way, congestion: congestion, now: now)
+            self.handleStray(packet, id: id, by: clientPath, ecn: ecn, now: now)
         }
     }
 
     /// Reads the slots that no instance owns, so that the clients of a crashed instance are reset promptly.
-    func care(for slots: [Int]) {
+    func watchFreeSlots(for slots: [Int]) {
         for slot in self.freeSlots.keys where !slots.contains(slot) { self.stopReading(slot) }
         for slot in slots where self.freeSlots[slot] == nil && !self.isClosed {
             let source = UnownedSlotReader(slot, of: self)
@@ -113,42 +113,42 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     fileprivate func stopReading(_ slot: Int) {
         guard let source = self.freeSlots.removeValue(forKey: slot) else { return }
         self.worker.sockets.unwatch(self.sockets.descriptors[slot])
-        self.worker.sockets.keepForThisTurn(source)
+        self.worker.sockets.retainForIteration(source)
     }
 
     // MARK: New connections
 
-    private func admit(_ packet: QUICPacket, id: ConnectionID, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
+    private func admit(_ packet: QUICPacket, id: ConnectionID, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         let date = WallClock.nanoseconds
         // A client that gets no reply retransmits, and then reaches another instance.
-        guard !self.isLeaving || !self.sockets.isInherited, !self.listener.turnsAway(way.path.client.address),
+        guard !self.isDrainRequested || !self.sockets.isInherited, !self.listener.rejects(clientPath.path.client.address),
             let keys = self.shared.keys,
-            let opening = way.path.client.withBytes({ QUICInitialPacket(packet, from: $0, keys: keys, date: date) })
+            let opening = clientPath.path.client.withBytes({ QUICInitialPacket(packet, from: $0, keys: keys, date: date) })
         else { return self.count(.dropped) }
-        guard !self.isLeaving, !opening.hasWrongToken, self.hasRoom, let configuration = self.listener.settings.http3
+        guard !self.isDrainRequested, !opening.hasInvalidRetryToken, self.hasCapacity, let configuration = self.listener.settings.http3
         else {
-            return self.answer(.refused, by: way, now: now) { opening.writeRefusal(to: $0) }
+            return self.sendStateless(.refused, by: clientPath, now: now) { opening.writeRejection(to: $0) }
         }
         let limit = max(1, self.listener.settings.handshakes.limit / self.worker.loopCount)
-        if opening.isProven || self.handshakes.count < min(limit / 2, max(1, Self.unprovenMax / self.worker.loopCount))
+        if opening.isAddressValidated || self.handshakes.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
         {
             // As with TCP, the oldest handshake makes room for the newest.
-            if self.handshakes.count >= limit { self.handshakes.first?.endHandshake(.limit) }
-            let connection = DownstreamHTTP3(configuration, firstID: id, by: way, at: self)
+            if self.handshakes.count >= limit { self.handshakes.first?.failHandshake(.limit) }
+            let connection = DownstreamHTTP3(configuration, initialID: id, by: clientPath, at: self)
             self.connections[id] = connection
             self.handshakes.append(connection)
-            if connection.open(opening, packet, by: way, congestion: congestion, keys: keys, now: now) {
+            if connection.open(opening, packet, by: clientPath, ecn: ecn, keys: keys, now: now) {
                 return self.count(.received)
             }
         }
         let next = keys.current.makeID(self.home, slot: self.slot)
-        self.answer(.retry, by: way, now: now) { target in
-            way.path.client.withBytes { opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date) }
+        self.sendStateless(.retry, by: clientPath, now: now) { target in
+            clientPath.path.client.withBytes { opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date) }
         }
     }
 
     /// Whether the node and the listener may have one more connection.
-    var hasRoom: Bool { self.worker.hasRoomForClient && self.listener.settings.slots.connections.room > 0 }
+    var hasCapacity: Bool { self.worker.canAcceptClient && self.listener.settings.slots.connections.available > 0 }
 
     /// Issues a new connection ID and registers it.
     func issueID(for connection: DownstreamHTTP3, key: QUICKeys.Key) -> ConnectionID {
@@ -167,40 +167,40 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     // MARK: Output
 
     /// Sends the packet that was written to the loop's ``PacketSender`` buffer.
-    func send(_ count: Int, by way: QUICClientPath, congestion: UInt8) {
+    func send(_ count: Int, by clientPath: QUICClientPath, ecn: UInt8) {
         let sender = self.worker.packets
-        guard let relay = way.relay else {
-            return sender.send(count, to: way.path, congestion: congestion, by: self.outlet)
+        guard let relay = clientPath.relay else {
+            return sender.send(count, to: clientPath.path, ecn: ecn, by: self.replySocket)
         }
-        let packet = UnsafeRawBufferPointer(start: sender.room, count: count)
-        self.pass(packet, as: .returned, of: way.path, congestion: congestion, to: relay)
+        let packet = UnsafeRawBufferPointer(start: sender.buffer, count: count)
+        self.relayPacket(packet, as: .returned, of: clientPath.path, ecn: ecn, to: relay)
     }
 
     /// Sends a stateless response, such as a Retry or reset.
     ///
     /// `write` returns its length.
-    func answer(_ outcome: QUICPacketOutcome, by way: QUICClientPath, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
-        guard self.answers.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
-        let count = write(self.worker.packets.room)
+    func sendStateless(_ outcome: QUICPacketOutcome, by clientPath: QUICClientPath, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
+        guard self.statelessResponseLimit.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
+        let count = write(self.worker.packets.buffer)
         self.count(count > 0 ? outcome : .dropped)
-        if count > 0 { self.send(count, by: way, congestion: 0) }
+        if count > 0 { self.send(count, by: clientPath, ecn: 0) }
     }
 
     // MARK: Shutdown
 
     /// Accepts the connections already queued on the socket, then stops accepting and drains all connections.
-    func leave() {
+    func drain() {
         var calls = 0
-        while calls < Self.lastCallsMax, self.receive(from: self.outlet.socket, now: self.worker.now) { calls += 1 }
-        self.isLeaving = true
+        while calls < Self.maxFinalReads, self.receive(from: self.replySocket.socket, now: self.worker.now) { calls += 1 }
+        self.isDrainRequested = true
         for connection in Array(self.connections.values) { connection.drain() }
-        self.closeIfOver()
+        self.closeIfDrained()
     }
 
     /// Whether this endpoint or its worker is draining.
-    var isDraining: Bool { self.isLeaving || self.worker.isDraining }
+    var isDraining: Bool { self.isDrainRequested || self.worker.isDraining }
 
-    func closeIfOver() { if self.isLeaving, self.connections.isEmpty { self.close() } }
+    func closeIfDrained() { if self.isDrainRequested, self.connections.isEmpty { self.close() } }
 
     /// Closes all connections and releases the slot.
     func close() {
@@ -208,9 +208,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         self.isClosed = true
         for connection in Array(self.connections.values) { connection.closeNow() }
         // Flush now, since the sockets may close before this event loop iteration ends.
-        self.worker.packets.turnEnded()
-        self.care(for: [])
-        self.worker.sockets.unwatch(self.outlet.socket)
+        self.worker.packets.iterationEnded()
+        self.watchFreeSlots(for: [])
+        self.worker.sockets.unwatch(self.replySocket.socket)
         self.sockets.release(self.slot)
         self.relay.close()
         self.worker.datagrams?.remove(self)

@@ -8,7 +8,7 @@ import Routing
 final class QUICClientTLS: ClientTLSInfo {
     private(set) var certificate: [UInt8] = []
     private(set) var subject = ""
-    var shown: PresentedCertificate?
+    var serverCertificate: PresentedCertificate?
     var version: StaticString? { "TLSv1.3" }
 
     /// Validates a completed handshake, and returns the failure, if any.
@@ -16,10 +16,10 @@ final class QUICClientTLS: ClientTLSInfo {
     /// The client may have resumed a session from any listener. `certificates` is its chain in DER.
     func establish(name: String?, certificates: [[UInt8]], by tls: ListenerTLS) -> HandshakeFailure? {
         let snapshot = tls.snapshot
-        if snapshot.refuses(name) { return .unknownName }
+        if snapshot.rejects(name) { return .unknownName }
         // Without SNI, the client could not have selected another certificate.
-        if name != nil, let choice = snapshot.choice {
-            self.shown = PresentedCertificate(choice, place: choice.place(forName: name))
+        if name != nil, let choice = snapshot.selector {
+            self.serverCertificate = PresentedCertificate(choice, index: choice.certificateIndex(forName: name))
         }
         guard let asked = tls.configured.clientCertificates else { return nil }
         guard !certificates.isEmpty else { return asked.areRequired ? .clientCertificate : nil }
@@ -34,18 +34,18 @@ struct QUICCertificateCache {
     /// Identifies the certificate set that the cache was built from.
     private var source: AnyObject?
     /// Keyed by the certificate's index in the listener.
-    private var made: [Int: QUICIdentity] = [:]
+    private var cache: [Int: QUICIdentity] = [:]
 
     /// Returns the certificate for an SNI name, or nil if the name is rejected.
     mutating func identity(for name: String?, of tls: ListenerTLS) -> QUICIdentity? {
         let snapshot = tls.snapshot
-        guard !snapshot.refuses(name) else { return nil }
-        if self.source !== snapshot.context { (self.source, self.made) = (snapshot.context, [:]) }
-        let place = snapshot.choice?.place(forName: name) ?? 0
-        if self.made[place] == nil {
-            let (chain, key) = snapshot.encodedIdentity(at: place)
-            self.made[place] = QUICIdentity(chain: chain, key: key)
+        guard !snapshot.rejects(name) else { return nil }
+        if self.source !== snapshot.context { (self.source, self.cache) = (snapshot.context, [:]) }
+        let index = snapshot.selector?.certificateIndex(forName: name) ?? 0
+        if self.cache[index] == nil {
+            let (chain, key) = snapshot.encodedIdentity(at: index)
+            self.cache[index] = QUICIdentity(chain: chain, key: key)
         }
-        return self.made[place]
+        return self.cache[index]
     }
 }

@@ -16,14 +16,14 @@ package final class QUICSharedState: Sendable {
         /// The owner is alive at this address.
         ///
         /// The port is unused.
-        case living(SocketAddress)
+        case alive(SocketAddress)
         /// The owner has left or is dead.
         case gone
     }
 
     private let names: (node: String, host: String)
     let source: KeySource?
-    private let present = NIOLockedValueBox<QUICKeys?>(nil)
+    private let currentKeys = NIOLockedValueBox<QUICKeys?>(nil)
     private let members = NIOLockedValueBox<[(name: String, host: String, place: OwnerStatus)]>([])
     /// An index of ``members``, built on demand.
     private let owners = NIOLockedValueBox<[QUICSocketGroupID.Owner: OwnerStatus]?>(nil)
@@ -37,7 +37,7 @@ package final class QUICSharedState: Sendable {
     }
 
     /// Nil until a listener needs keys.
-    var keys: QUICKeys? { self.present.withLockedValue { $0 } }
+    var keys: QUICKeys? { self.currentKeys.withLockedValue { $0 } }
 
     /// Reads the keys for a configuration; nil where no listener needs any.
     func readKeys(for configuration: Configuration) throws -> QUICKeys? {
@@ -50,7 +50,7 @@ package final class QUICSharedState: Sendable {
     /// Installs new keys.
     ///
     /// Nil keeps the old ones, for connections that remain from an earlier configuration.
-    func use(_ keys: QUICKeys?) { self.present.withLockedValue { $0 = keys ?? $0 } }
+    func setKeys(_ keys: QUICKeys?) { self.currentKeys.withLockedValue { $0 = keys ?? $0 } }
 
     /// Returns the owner and address encoded in the connection IDs issued on these sockets.
     func home(of sockets: QUICSockets) -> QUICSocketGroupID {
@@ -65,15 +65,15 @@ package final class QUICSharedState: Sendable {
     package func apply(_ view: ClusterView) {
         let members = view.members.map { member in
             let address = try? SocketAddress(packedIPAddress: ByteBuffer(bytes: member.address.bytes), port: 0)
-            let place: OwnerStatus = if member.isLiving, let address { .living(address) } else { .gone }
-            return (name: member.identity.name, host: member.facts.host, place: place)
+            let place: OwnerStatus = if member.isLive, let address { .alive(address) } else { .gone }
+            return (name: member.identity.name, host: member.metadata.host, place: place)
         }
         self.members.withLockedValue { $0 = members }
         self.owners.withLockedValue { $0 = nil }
     }
 
     /// Returns nil if the owner is not a cluster member.
-    func whereabouts(of owner: QUICSocketGroupID.Owner) -> OwnerStatus? {
+    func status(of owner: QUICSocketGroupID.Owner) -> OwnerStatus? {
         self.owners.withLockedValue { owners in
             if owners == nil {
                 let pairs = self.members.withLockedValue { $0 }.flatMap {

@@ -4,7 +4,7 @@ import Multiplexing
 /// Aggregates one event loop's disconnects for HTTP/2 or HTTP/3 abuse until they are logged.
 struct AbuseLogBuffer {
     /// Bounds the log volume: each entry produces one line per second.
-    private static let most = 16
+    private static let maxEntries = 16
 
     /// The disconnects for one reason on one listener.
     struct Entry: Sendable {
@@ -16,35 +16,35 @@ struct AbuseLogBuffer {
         var count = 1
     }
 
-    private var notes: [Entry] = []
+    private var entries: [Entry] = []
 
     /// Records a disconnect.
     mutating func add(_ abuse: ClientAbuse, by peer: StreamPeer) {
-        let (reason, listener, version) = (abuse.text, peer.listener.name, peer.version)
-        if let index = self.notes.firstIndex(where: {
+        let (reason, listener, version) = (abuse.message, peer.listener.name, peer.version)
+        if let index = self.entries.firstIndex(where: {
             $0.reason == reason && $0.listener == listener && $0.version == version
         }) {
-            self.notes[index].count += 1
-        } else if self.notes.count < Self.most {
-            self.notes.append(Entry(listener: listener, version: version, reason: reason, client: peer.clientAddress))
+            self.entries[index].count += 1
+        } else if self.entries.count < Self.maxEntries {
+            self.entries.append(Entry(listener: listener, version: version, reason: reason, client: peer.clientAddress))
         }
     }
 
     /// Removes and returns all entries.
     mutating func take() -> [Entry] {
-        defer { self.notes = [] }
-        return self.notes
+        defer { self.entries = [] }
+        return self.entries
     }
 }
 
 extension ProxyServer {
-    func tell(_ notes: [AbuseLogBuffer.Entry]) {
-        for note in notes {
+    func log(_ entries: [AbuseLogBuffer.Entry]) {
+        for entry in entries {
             self.logger.warning(
-                "a client lost its \(note.version.name) connection for protocol abuse",
+                "a client lost its \(entry.version.name) connection for protocol abuse",
                 metadata: [
-                    "listener": "\(note.listener)", "client": "\(note.client)", "reason": "\(note.reason)",
-                    "clients": "\(note.count)",
+                    "listener": "\(entry.listener)", "client": "\(entry.client)", "reason": "\(entry.reason)",
+                    "clients": "\(entry.count)",
                 ]
             )
         }

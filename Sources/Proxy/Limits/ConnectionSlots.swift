@@ -18,28 +18,28 @@ final class ConnectionSlots: Sendable {
     var isLimited: Bool { self.slots.isLimited }
 
     /// The number of free slots.
-    var room: Int { self.slots.room }
+    var available: Int { self.slots.available }
 
-    func enter() { self.slots.acquireAnyway() }
+    func acquire() { self.slots.forceAcquire() }
 
     /// Releases the slot of a closed connection.
-    func leave() {
+    func release() {
         self.slots.release()
-        self.tellOfRoom()
+        self.notifyWaiters()
     }
 
     func setLimit(_ limit: Int?) {
-        if self.slots.setLimit(limit) { self.tellOfRoom() }
+        if self.slots.setLimit(limit) { self.notifyWaiters() }
     }
 
     /// Calls `action` once when a slot is free, on the thread that frees it.
-    func whenRoom(_ action: @escaping @Sendable () -> Void) {
+    func whenAvailable(_ action: @escaping @Sendable () -> Void) {
         self.waiting.withLockedValue { $0.append(action) }
         // A connection may have been closed just before the action was added.
-        if self.room > 0 { self.tellOfRoom() }
+        if self.available > 0 { self.notifyWaiters() }
     }
 
-    private func tellOfRoom() {
+    private func notifyWaiters() {
         let actions = self.waiting.withLockedValue { waiting in
             defer { waiting = [] }
             return waiting

@@ -7,7 +7,7 @@ enum ProcessLimits {
     /// It is usually kept low for programs that use select(2).
     ///
     /// - Returns: The resulting limit.
-    static func raiseFiles() -> Int {
+    static func raiseOpenFileLimit() -> Int {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 1_024 }
         if limit.rlim_cur < limit.rlim_max {
@@ -19,10 +19,10 @@ enum ProcessLimits {
     }
 
     /// The resident set size in bytes.
-    static var memoryInUse: Int? { self.memoryBytes?.resident }
+    static var residentMemory: Int? { self.memoryBytes?.resident }
 
     /// The resident bytes that are not file-backed.
-    static var ownMemory: Int? { self.memoryBytes.map { $0.resident - $0.shared } }
+    static var anonymousMemory: Int? { self.memoryBytes.map { $0.resident - $0.shared } }
 
     private static var memoryBytes: (resident: Int, shared: Int)? {
         // The total, resident and file-backed page counts; see proc_pid_statm(5).

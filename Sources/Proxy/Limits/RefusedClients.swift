@@ -24,44 +24,44 @@ struct RejectedClientLog: Sendable {
     /// Seconds between two log lines about one limit.
     private static let interval = Duration.seconds(60)
 
-    private var refusals: [Limit: Rejections] = [:]
-    private var toldAt: [Limit: Duration] = [:]
+    private var rejections: [Limit: Rejections] = [:]
+    private var lastLogged: [Limit: Duration] = [:]
 
     /// Records a rejection.
     mutating func add(_ reason: LocalResponseReason, by client: IPAddress?, at listener: String) {
         let limit = Limit(listener: listener, reason: reason)
-        guard self.refusals[limit] == nil else {
-            self.refusals[limit]?.count += 1
+        guard self.rejections[limit] == nil else {
+            self.rejections[limit]?.count += 1
             return
         }
-        self.refusals[limit] = Rejections(client: client?.text ?? "unknown")
+        self.rejections[limit] = Rejections(client: client?.text ?? "unknown")
     }
 
     /// Merges in another event loop's counts.
     mutating func merge(_ other: RejectedClientLog) {
-        for (limit, more) in other.refusals {
-            if self.refusals[limit] == nil {
-                self.refusals[limit] = more
+        for (limit, more) in other.rejections {
+            if self.rejections[limit] == nil {
+                self.rejections[limit] = more
             } else {
-                self.refusals[limit]?.count += more.count
+                self.rejections[limit]?.count += more.count
             }
         }
     }
 
     /// Removes and returns all entries.
     mutating func take() -> RejectedClientLog {
-        guard !self.refusals.isEmpty else { return self }
+        guard !self.rejections.isEmpty else { return self }
         defer { self = RejectedClientLog() }
         return self
     }
 
     /// Removes and returns the entries due for logging: the first rejection immediately, then a total per minute.
     mutating func takeDue(now: Duration) -> [(limit: Limit, refusals: Rejections)] {
-        self.toldAt = self.toldAt.filter { now - $0.value < Self.interval }
-        let due = self.refusals.filter { self.toldAt[$0.key] == nil }
+        self.lastLogged = self.lastLogged.filter { now - $0.value < Self.interval }
+        let due = self.rejections.filter { self.lastLogged[$0.key] == nil }
         for limit in due.keys {
-            self.toldAt[limit] = now
-            self.refusals[limit] = nil
+            self.lastLogged[limit] = now
+            self.rejections[limit] = nil
         }
         return due.map { ($0.key, $0.value) }.sorted { $0.limit.listener < $1.limit.listener }
     }
@@ -69,17 +69,17 @@ struct RejectedClientLog: Sendable {
 
 extension ProxyServer {
     /// Merges in an event loop's rejections and logs those that are due.
-    func tell(_ refused: RejectedClientLog, now: Duration) {
-        let due = self.refused.withLockedValue { all in
-            all.merge(refused)
+    func log(_ rejected: RejectedClientLog, now: Duration) {
+        let due = self.rejectedClients.withLockedValue { all in
+            all.merge(rejected)
             return all.takeDue(now: now)
         }
-        for (limit, refusals) in due {
+        for (limit, rejections) in due {
             let isRate = limit.reason == .rateLimited
             self.logger.warning(
                 "clients rejected by the listener's \(isRate ? "rate_limit" : "client_limit")",
                 metadata: [
-                    "listener": "\(limit.listener)", "client": "\(refusals.client)", "count": "\(refusals.count)",
+                    "listener": "\(limit.listener)", "client": "\(rejections.client)", "count": "\(rejections.count)",
                 ]
             )
         }

@@ -19,52 +19,52 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
         0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 11,
     ])
     /// The connection's maximum lifetime in nanoseconds.
-    private static let time: UInt64 = 5_000_000_000
+    private static let timeout: UInt64 = 5_000_000_000
 
     private let worker: Worker
     private let listener: LoopListener
     /// If false, the connection is closed immediately.
-    private let answers: Bool
+    private let sendsResponse: Bool
     private var context: ChannelHandlerContext?
-    private var isAnswered = false
+    private var hasResponded = false
 
-    init(_ entrance: ConnectionDispatcher, answers: Bool) {
-        self.worker = entrance.worker
-        self.listener = entrance.listener
-        self.answers = answers
+    init(_ dispatcher: ConnectionDispatcher, sendsResponse: Bool) {
+        self.worker = dispatcher.worker
+        self.listener = dispatcher.listener
+        self.sendsResponse = sendsResponse
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        self.worker.clients.turnedAway += 1
-        self.worker.countTurnedAway(by: self.listener)
-        self.worker.timers.set(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.time)
+        self.worker.clients.activeRejections += 1
+        self.worker.countOverloadRejection(by: self.listener)
+        self.worker.timers.set(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.timeout)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
         self.worker.timers.remove(self)
-        self.worker.clients.turnedAway -= 1
+        self.worker.clients.activeRejections -= 1
     }
 
     func channelActive(context: ChannelHandlerContext) {
-        if self.answers { context.fireChannelActive() } else { context.close(promise: nil) }
+        if self.sendsResponse { context.fireChannelActive() } else { context.close(promise: nil) }
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         // Discard further input: closing with unread data would reset the connection and lose the response.
-        guard !self.isAnswered else { return }
-        self.isAnswered = true
+        guard !self.hasResponded else { return }
+        self.hasResponded = true
         // No HTTP/1.1 request starts like the HTTP/2 preface.
         let isHTTP2 = self.unwrapInboundIn(data).readableBytesView.starts(with: "PRI ".utf8)
-        let answer = isHTTP2 ? Self.goAway : self.refusal
+        let response = isHTTP2 ? Self.goAway : self.rejection
         let written = context.eventLoop.makePromise(of: Void.self)
-        context.writeAndFlush(self.wrapOutboundOut(answer), promise: written)
+        context.writeAndFlush(self.wrapOutboundOut(response), promise: written)
         written.futureResult.whenComplete { _ in self.context?.close(mode: .output, promise: nil) }
     }
 
-    private var refusal: ByteBuffer {
-        self.worker.answers.answer(
+    private var rejection: ByteBuffer {
+        self.worker.errorResponses.response(
             .overloaded,
             connection: .close,
             hasBody: true,
@@ -94,20 +94,20 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 struct ClientCapacity {
     /// The limit on client connections, common to all event loops.
     var slots = SlotCounter()
-    var turnedAway = 0
-    var turnedAwayTotal: UInt64 = 0
+    var activeRejections = 0
+    var rejectedTotal: UInt64 = 0
 }
 
 extension Worker {
-    var hasRoomForClient: Bool { self.clients.slots.hasRoom }
+    var canAcceptClient: Bool { self.clients.slots.hasFreeSlot }
 
     /// Whether another rejected client can get a 503.
     ///
     /// Otherwise its connection is closed immediately.
-    var canAnswerTurnedAway: Bool { self.clients.turnedAway < max(4, self.clients.slots.most / self.loopCount / 8) }
+    var canSendOverloadResponse: Bool { self.clients.activeRejections < max(4, self.clients.slots.capacity / self.loopCount / 8) }
 
-    func countTurnedAway(by listener: LoopListener) {
-        self.clients.turnedAwayTotal &+= 1
+    func countOverloadRejection(by listener: LoopListener) {
+        self.clients.rejectedTotal &+= 1
         listener.metrics.accepted &+= 1
         listener.metrics.reasons[Int(LocalResponseReason.overloaded.rawValue)] &+= 1
     }

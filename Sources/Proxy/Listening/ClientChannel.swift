@@ -13,40 +13,40 @@ enum ClientChannelInitializer {
     /// preface selects HTTP/2.
     ///
     /// - Throws: A pipeline error if the channel is already closed.
-    static func configure(_ channel: any Channel, entrance: ConnectionDispatcher) throws {
+    static func configure(_ channel: any Channel, dispatcher: ConnectionDispatcher) throws {
         let pipeline = channel.pipeline.syncOperations
-        let listener = entrance.listener
-        let fronts = listener.settings.acceptProxy
-        let isIntroduced = !fronts.isEmpty && fronts.contains(IPAddress(channel.remoteAddress))
-        if isIntroduced { try pipeline.addHandler(ProxyHeaderHandler(listener: listener)) }
+        let listener = dispatcher.listener
+        let proxySources = listener.settings.acceptProxy
+        let expectsProxyHeader = !proxySources.isEmpty && proxySources.contains(IPAddress(channel.remoteAddress))
+        if expectsProxyHeader { try pipeline.addHandler(ProxyHeaderHandler(listener: listener)) }
         if let router = listener.settings.streamRouter {
-            guard entrance.worker.hasRoomForClient, let tls = listener.settings.tls else {
+            guard dispatcher.worker.canAcceptClient, let tls = listener.settings.tls else {
                 // A TCP listener has no protocol-independent error response, so just close the connection.
-                try pipeline.addHandler(OverloadRejectionHandler(entrance, answers: false))
+                try pipeline.addHandler(OverloadRejectionHandler(dispatcher, sendsResponse: false))
                 return
             }
             try TCPProxyStream.begin(
                 on: channel,
-                entrance: entrance,
+                dispatcher: dispatcher,
                 router: router,
                 tls: tls,
-                awaitsIntroduction: isIntroduced
+                expectsProxyHeader: expectsProxyHeader
             )
             return
         }
         let plain = listener.settings.tls.map { _ in PlainHTTPRedirectHandler() }
         if let plain { try pipeline.addHandler(plain) }
         let tls = try listener.settings.tls?.begin(in: pipeline)
-        guard entrance.worker.hasRoomForClient else {
-            try pipeline.addHandler(OverloadRejectionHandler(entrance, answers: entrance.worker.canAnswerTurnedAway))
+        guard dispatcher.worker.canAcceptClient else {
+            try pipeline.addHandler(OverloadRejectionHandler(dispatcher, sendsResponse: dispatcher.worker.canSendOverloadResponse))
             return
         }
-        let bytes = try Connection.behind(pipeline, tls: tls, on: entrance.worker.sockets)
+        let bytes = try Connection.attach(pipeline, tls: tls, on: dispatcher.worker.sockets)
         let client = ClientConnection(
-            worker: entrance.worker,
+            worker: dispatcher.worker,
             listener: listener,
             tls: tls,
-            awaitsIntroduction: isIntroduced
+            expectsProxyHeader: expectsProxyHeader
         )
         plain?.client = client
         client.begin(on: bytes)

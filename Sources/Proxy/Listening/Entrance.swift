@@ -16,7 +16,7 @@ struct ConnectionDispatcher: Sendable {
     ///   - connection: The accepted socket.
     ///   - whenArrived: Called when the connection reaches its event loop, even if it is closed by then.
     ///   - whenClosed: Called when the connection closes.
-    func take(
+    func dispatch(
         _ connection: AcceptedSocket,
         whenArrived: (@Sendable () -> Void)? = nil,
         whenClosed: (@Sendable () -> Void)?
@@ -36,7 +36,7 @@ struct ConnectionDispatcher: Sendable {
         whenClosed: (@Sendable () -> Void)?
     ) {
         whenArrived?()
-        guard !self.worker.isStopped, !connection.isGone, !self.listener.turnsAway(connection.client?.address) else {
+        guard !self.worker.isStopped, !connection.wasReset, !self.listener.rejects(connection.client?.address) else {
             close(connection.socket)
             whenClosed?()
             return
@@ -46,17 +46,17 @@ struct ConnectionDispatcher: Sendable {
         // The PROXY protocol, TLS and overload rejection need a channel pipeline.
         let isSecure = listener.settings.tls != nil
         let isPlain = !isSecure && !listener.settings.acceptProxy.contains(connection.client?.address)
-        guard isPlain || listener.settings.streamRouter != nil && !isSecure, self.worker.hasRoomForClient else {
-            client.serve { try ClientChannelInitializer.configure($0, entrance: self) }
+        guard isPlain || listener.settings.streamRouter != nil && !isSecure, self.worker.canAcceptClient else {
+            client.serve { try ClientChannelInitializer.configure($0, dispatcher: self) }
             return
         }
         // A reload may have changed the listener's protocol.
         if let router = listener.settings.streamRouter {
-            TCPProxyStream.begin(on: client, entrance: self, router: router)
+            TCPProxyStream.begin(on: client, dispatcher: self, router: router)
         } else {
             ClientConnection(worker: self.worker, listener: listener).begin(on: client)
         }
         client.open()
-        client.user?.connected()
+        client.delegate?.connected()
     }
 }

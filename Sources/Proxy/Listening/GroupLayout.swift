@@ -17,21 +17,21 @@ struct RouteGroupLayout: Sendable {
     private let added: [(group: RouteGroup, index: Int)]
 
     /// Creates a layout that keeps the indices of the previous one, if any.
-    init(_ listener: Listener, former: RouteGroupLayout?) {
-        let (before, present) = (former?.added ?? [], Set(listener.added.map(ObjectIdentifier.init)))
+    init(_ listener: Listener, previous: RouteGroupLayout?) {
+        let (before, current) = (previous?.added ?? [], Set(listener.dynamicRoutes.map(ObjectIdentifier.init)))
         let known = Dictionary(before.map { (ObjectIdentifier($0.group), $0.index) }) { first, _ in first }
-        var count = listener.added.isEmpty ? 1 : former?.routes.count ?? 1
+        var count = listener.dynamicRoutes.isEmpty ? 1 : previous?.routes.count ?? 1
         let used = Set(before.map(\.index))
         // Reuse the indices of replaced groups first, so that a group rebuilt with the same routes keeps its index.
-        let freed = before.filter { !present.contains(ObjectIdentifier($0.group)) }.map(\.index)
+        let freed = before.filter { !current.contains(ObjectIdentifier($0.group)) }.map(\.index)
         var free = (freed + (1..<count).filter { !used.contains($0) })[...]
-        self.added = listener.added.map { group in
+        self.added = listener.dynamicRoutes.map { group in
             if let index = known[ObjectIdentifier(group)] ?? free.popFirst() { return (group, index) }
             count += 1
             return (group, count - 1)
         }
         var (routes, starts) = ([[Route]](repeating: [], count: count), [Int](repeating: 0, count: count))
-        var buckets = [[Int]](repeating: [], count: self.added.isEmpty ? 0 : RouteGroup.widerBucket + 1)
+        var buckets = [[Int]](repeating: [], count: self.added.isEmpty ? 0 : RouteGroup.wildcardBucket + 1)
         routes[0] = listener.leadingGroup
         var start = routes[0].count
         for (group, index) in self.added {

@@ -10,7 +10,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
     /// The limit on accepted connections that have not reached their event loop.
     ///
     /// While the loops lag, new connections are better left to another instance or the kernel's backlog.
-    private static let pendingMax = 64
+    private static let maxPending = 64
 
     private let connections: Connections
     private let broken = Atomic(false)
@@ -21,31 +21,31 @@ final class InheritedAcceptor: ConnectionAcceptor {
     ///
     /// Used on the acceptor thread and the event loops.
     private final class Connections: Sendable {
-        let entrances: [ConnectionDispatcher]
+        let dispatchers: [ConnectionDispatcher]
         let shared: SharedAcceptState
         let slots: ConnectionSlots
         let pending = Atomic(0)
         private let next = Atomic(0)
 
-        init(entrances: [ConnectionDispatcher], shared: SharedAcceptState, slots: ConnectionSlots) {
-            self.entrances = entrances
+        init(dispatchers: [ConnectionDispatcher], shared: SharedAcceptState, slots: ConnectionSlots) {
+            self.dispatchers = dispatchers
             self.shared = shared
             self.slots = slots
         }
 
         /// Whether one more connection may be accepted.
-        var hasRoom: Bool {
-            self.pending.load(ordering: .relaxed) < InheritedAcceptor.pendingMax && self.slots.room > 0
+        var canAccept: Bool {
+            self.pending.load(ordering: .relaxed) < InheritedAcceptor.maxPending && self.slots.available > 0
         }
 
         /// Hands a connection to the next event loop in turn.
-        func take(_ descriptor: CInt) {
+        func dispatch(_ descriptor: CInt) {
             let number = self.next.wrappingAdd(1, ordering: .relaxed).oldValue
             self.shared.connectionOpened()
             self.pending.wrappingAdd(1, ordering: .relaxed)
             let isCounted = self.slots.isLimited
-            if isCounted { self.slots.enter() }
-            self.entrances[number % self.entrances.count].take(
+            if isCounted { self.slots.acquire() }
+            self.dispatchers[number % self.dispatchers.count].dispatch(
                 AcceptedSocket(descriptor),
                 whenArrived: { self.pending.wrappingSubtract(1, ordering: .relaxed) },
                 whenClosed: { self.closed(isCounted: isCounted) }
@@ -54,7 +54,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
 
         private func closed(isCounted: Bool) {
             self.shared.connectionClosed()
-            if isCounted { self.slots.leave() }
+            if isCounted { self.slots.release() }
         }
     }
 
@@ -70,24 +70,24 @@ final class InheritedAcceptor: ConnectionAcceptor {
     /// or descriptor cannot be created, in which case the caller keeps the socket.
     static func start(
         _ socket: ListeningSocket,
-        entrances: [ConnectionDispatcher],
+        dispatchers: [ConnectionDispatcher],
         slots: ConnectionSlots,
         shared: SharedAcceptState,
-        alarm: AcceptErrorLogger
+        errorLogger: AcceptErrorLogger
     ) throws -> InheritedAcceptor {
-        let connections = Connections(entrances: entrances, shared: shared, slots: slots)
+        let connections = Connections(dispatchers: dispatchers, shared: shared, slots: slots)
         let acceptor = InheritedAcceptor(connections: connections, shared: shared)
-        var hooks = SharedAcceptor.Hooks { connections.take($0) }
-        hooks.takesPart = { shared.takesPart(at: NIODeadline.now().uptimeNanoseconds) }
-        hooks.hasRoom = { connections.hasRoom }
-        let first = entrances.first
+        var hooks = SharedAcceptor.Hooks { connections.dispatch($0) }
+        hooks.shouldAccept = { shared.shouldAccept(at: NIODeadline.now().uptimeNanoseconds) }
+        hooks.hasCapacity = { connections.canAccept }
+        let first = dispatchers.first
         hooks.exhausted = { code in
-            alarm.failed(IOError(errnoCode: code, reason: "accept"))
+            errorLogger.failed(IOError(errnoCode: code, reason: "accept"))
             first?.worker.eventLoop.execute { first?.listener.metrics.acceptFailures &+= 1 }
         }
         hooks.broken = { [weak acceptor] _ in
             acceptor?.broken.store(true, ordering: .relaxed)
-            alarm.closed()
+            errorLogger.closed()
         }
         let thread = try SharedAcceptor.start(socket.descriptor, hooks: hooks)
         acceptor.thread.withLockedValue { $0 = thread }

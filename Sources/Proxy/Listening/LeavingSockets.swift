@@ -30,15 +30,15 @@ struct RetiringSockets {
             guard case .ip(_, let port) = endpoint else { throw failure }
             let neighbours = self.sockets.filter { $0.localAddress.port == port }
             guard !neighbours.isEmpty else { throw failure }
-            for socket in neighbours { socket.allowOthers(true) }
-            defer { for socket in neighbours { socket.allowOthers(false) } }
+            for socket in neighbours { socket.setReusePort(true) }
+            defer { for socket in neighbours { socket.setReusePort(false) } }
             return try ListeningSocket.open(endpoint, isShared: true)
         }
     }
 }
 
 extension ListeningSocket {
-    fileprivate func allowOthers(_ isAllowed: Bool) {
+    fileprivate func setReusePort(_ isAllowed: Bool) {
         var value: CInt = isAllowed ? 1 : 0
         setsockopt(self.descriptor, SOL_SOCKET, SO_REUSEPORT, &value, socklen_t(MemoryLayout<CInt>.size))
     }

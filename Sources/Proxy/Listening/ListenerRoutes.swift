@@ -15,25 +15,25 @@ final class ListenerRoutes: Sendable {
         var identityHeaders: Set<String> = []
         /// The names of query parameters that carry tokens.
         var tokenParameters: Set<String> = []
-        var takesTunnels = false
+        var allowsUpgrades = false
         /// Whether any route's CORS rules differ from the listener's.
-        var hasOwnOrigins = false
+        var overridesCORS = false
         /// Whether any route names the ACME HTTP-01 challenge path.
-        var namesChallenges = false
+        var routesACMEChallenges = false
 
         init() {}
 
         fileprivate init(_ routes: [Route], of listener: Listener) {
-            self.hiddenHeaders = Set(routes.filter { !$0.hasHostScopedIdentity }.hiddenHeaders)
+            self.hiddenHeaders = Set(routes.filter { !$0.hasHostScopedIdentity }.strippedHeaders)
             for route in routes where route.hasHostScopedIdentity {
-                let names = HeaderNameSet([route].hiddenHeaders)
+                let names = HeaderNameSet([route].strippedHeaders)
                 self.hiddenHeadersByHost.merge(route.hostPatterns.map { ($0, names) }) { $0.union($1) }
             }
             self.identityHeaders = Set(routes.identityHeaders)
             self.tokenParameters = Set(routes.compactMap { $0.authentication?.tokenParameter })
-            self.takesTunnels = routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
-            self.hasOwnOrigins = routes.contains { $0.crossOrigin != listener.crossOrigin }
-            self.namesChallenges = routes.contains(where: HTTPChallengeResponder.isNamed(by:))
+            self.allowsUpgrades = routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
+            self.overridesCORS = routes.contains { $0.cors != listener.cors }
+            self.routesACMEChallenges = routes.contains(where: HTTPChallengeResponder.isNamed(by:))
         }
 
         fileprivate mutating func add(_ other: Self) {
@@ -41,9 +41,9 @@ final class ListenerRoutes: Sendable {
             self.hiddenHeadersByHost.merge(other.hiddenHeadersByHost) { $0.union($1) }
             self.identityHeaders.formUnion(other.identityHeaders)
             self.tokenParameters.formUnion(other.tokenParameters)
-            self.takesTunnels = self.takesTunnels || other.takesTunnels
-            self.hasOwnOrigins = self.hasOwnOrigins || other.hasOwnOrigins
-            self.namesChallenges = self.namesChallenges || other.namesChallenges
+            self.allowsUpgrades = self.allowsUpgrades || other.allowsUpgrades
+            self.overridesCORS = self.overridesCORS || other.overridesCORS
+            self.routesACMEChallenges = self.routesACMEChallenges || other.routesACMEChallenges
         }
     }
 
@@ -51,55 +51,55 @@ final class ListenerRoutes: Sendable {
         let compiled: CompiledRouteGroup
         /// Each route's access policy; empty if no route has one.
         let access: [RouteAccessPolicy?]
-        let signInSites: [OIDCAuthenticatorSet.Site]
-        let needs: Requirements
+        let oidcSites: [OIDCAuthenticatorSet.Site]
+        let requirements: Requirements
 
-        init(_ compiled: CompiledRouteGroup, of listener: Listener, findings: AuthResultCache, signIns: inout OIDCAuthenticatorSet?) throws
+        init(_ compiled: CompiledRouteGroup, of listener: Listener, authCache: AuthResultCache, oidcAuthenticators: inout OIDCAuthenticatorSet?) throws
         {
-            let access = try compiled.routes.map { try RouteAccessPolicy($0, findings: findings, signIns: &signIns) }
+            let access = try compiled.routes.map { try RouteAccessPolicy($0, authCache: authCache, oidcAuthenticators: &oidcAuthenticators) }
             (self.compiled, self.access) = (compiled, access.contains { $0 != nil } ? access : [])
-            self.signInSites = OIDCAuthenticatorSet.Site.all(of: compiled.routes, access)
-            self.needs = Requirements(compiled.routes, of: listener)
+            self.oidcSites = OIDCAuthenticatorSet.Site.all(of: compiled.routes, access)
+            self.requirements = Requirements(compiled.routes, of: listener)
         }
     }
 
     let router: Router
-    let needs: Requirements
+    let requirements: Requirements
     /// Nil where no listener of the node has `openid`.
-    let signIns: OIDCAuthenticatorSet?
+    let oidcAuthenticators: OIDCAuthenticatorSet?
     /// The error pages of the listener and its routes.
-    let shelf: ErrorPageCache
+    let errorPages: ErrorPageCache
     let layout: RouteGroupLayout
     private let groups: [Group]
     /// The settings that the groups were compiled for: the listener without its added routes and its TLS.
-    private let model: Listener
+    private let baseListener: Listener
 
     /// Compiles a listener's routes, and throws if one is invalid.
     ///
     /// Pass the previous routes for reuse only if no files need to be reloaded.
-    init(_ listener: Listener, limiters: LimiterFactory, limits: ListenerSettings.SharedResources, former: ListenerRoutes?)
+    init(_ listener: Listener, limiters: LimiterFactory, limits: ListenerSettings.SharedResources, previous: ListenerRoutes?)
         throws
     {
-        var model = listener
-        (model.added, model.tls) = ([], nil)
-        let former = former?.model == model ? former : nil
-        (self.model, self.shelf) = (model, former?.shelf ?? ErrorPageCache())
-        var signIns = former?.signIns ?? OIDCAuthenticatorSet(limits.signIns)
-        var prepared = RouteSettingsCache(answers: listener.answers, shelf: self.shelf)
-        let layout = RouteGroupLayout(listener, former: former?.layout)
-        var (groups, needs) = ([Group](), Requirements())
+        var baseListener = listener
+        (baseListener.dynamicRoutes, baseListener.tls) = ([], nil)
+        let previous = previous?.baseListener == baseListener ? previous : nil
+        (self.baseListener, self.errorPages) = (baseListener, previous?.errorPages ?? ErrorPageCache())
+        var oidcAuthenticators = previous?.oidcAuthenticators ?? OIDCAuthenticatorSet(limits.oidcSessions)
+        var prepared = RouteSettingsCache(responses: listener.responseSettings, pageCache: self.errorPages)
+        let layout = RouteGroupLayout(listener, previous: previous?.layout)
+        var (groups, requirements) = ([Group](), Requirements())
         for (index, routes) in layout.routes.enumerated() {
-            if let known = former?.groups.dropFirst(index).first, known.compiled.routes == routes {
+            if let known = previous?.groups.dropFirst(index).first, known.compiled.routes == routes {
                 groups.append(known)
             } else {
                 let compiled = try CompiledRouteGroup(routes, group: index, limiters: limiters, prepared: &prepared)
-                groups.append(try Group(compiled, of: listener, findings: limits.findings, signIns: &signIns))
+                groups.append(try Group(compiled, of: listener, authCache: limits.authCache, oidcAuthenticators: &oidcAuthenticators))
             }
-            needs.add(groups[index].needs)
+            requirements.add(groups[index].requirements)
         }
-        signIns?.answer(at: groups.flatMap(\.signInSites))
-        (self.groups, self.needs, self.layout, self.signIns) = (groups, needs, layout, signIns)
-        self.router = Router(groups: groups.map(\.compiled), buckets: layout.buckets, countsPaths: listener.countsPaths)
+        oidcAuthenticators?.serveEndpoints(at: groups.flatMap(\.oidcSites))
+        (self.groups, self.requirements, self.layout, self.oidcAuthenticators) = (groups, requirements, layout, oidcAuthenticators)
+        self.router = Router(groups: groups.map(\.compiled), buckets: layout.buckets, hasPathKeyedLimit: listener.hasPathKeyedLimit)
     }
 
     /// The access policies by group and route.
@@ -109,10 +109,10 @@ final class ListenerRoutes: Sendable {
 
     /// The identity headers of the Ingresses for a request's host, and for the host pattern of its route; nil if there are none.
     func hostScopedHeaders(for request: RequestView, at place: RouteLocation) -> HeaderNameSet? {
-        guard !self.needs.hiddenHeadersByHost.isEmpty else { return nil }
-        var names = self.needs.hiddenHeadersByHost[.exact(request.normalizedHost)]
+        guard !self.requirements.hiddenHeadersByHost.isEmpty else { return nil }
+        var names = self.requirements.hiddenHeadersByHost[.exact(request.normalizedHost)]
         for host in self.groups[place.group].compiled.routes.dropFirst(place.index).first?.hostPatterns ?? [] {
-            if let more = self.needs.hiddenHeadersByHost[host] { names = names?.union(more) ?? more }
+            if let more = self.requirements.hiddenHeadersByHost[host] { names = names?.union(more) ?? more }
         }
         return names
     }

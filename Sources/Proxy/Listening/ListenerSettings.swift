@@ -17,15 +17,15 @@ struct ListenerSettings: Sendable {
     var router: Router
     var access: [[RouteAccessPolicy?]]
     /// Nil where no listener of the node has `openid`.
-    var signIns: OIDCAuthenticatorSet?
+    var oidcAuthenticators: OIDCAuthenticatorSet?
     /// The CORS rules for requests without a route, if any.
-    var origins: ListenerCORS?
+    var cors: ListenerCORS?
     /// The identity headers that routes send to backends, if any.
     var identity: IdentityNames?
     /// The router of a TCP listener; nil for other protocols.
     let streamRouter: TCPRouter?
     let headLimits: HeadLimits
-    let bodySizeMax: UInt64
+    let maxBodySize: UInt64
     let headTimeout: UInt64
     let bodyTimeout: UInt64
     let idleTimeout: UInt64
@@ -33,7 +33,7 @@ struct ListenerSettings: Sendable {
     let minRate: UInt64
     let fallbackHost: [UInt8]
     /// The listener's part of the loop detection token; see ``LoopMark``.
-    let loopMark: PinnedString
+    let loopToken: PinnedString
     /// The `Via` header added to requests, if any.
     let via: ViaHeader?
     /// The protocols that clients may upgrade to.
@@ -44,18 +44,18 @@ struct ListenerSettings: Sendable {
     let acceptProxy: AddressSet
     /// The proxies whose forwarding headers are trusted.
     let trustedProxies: AddressSet
-    let fieldTrust: TrustedForwardingHeaders
+    let headerTrust: TrustedForwardingHeaders
     /// Whether `accept_proxy` or trusted proxies are configured.
-    let looksAtPeers: Bool
+    let hasProxyPeers: Bool
     /// The TLS settings for new connections; nil without TLS.
     let tls: ListenerTLS?
-    let speaksHTTP2: Bool
+    let isHTTP2Enabled: Bool
     let http2: HTTP2Configuration
     /// Nil if HTTP/3 is disabled.
     let http3: HTTP3Configuration?
     /// The limit on concurrent handshakes, split equally between event loops, and their timeout in nanoseconds.
     let handshakes: (limit: Int, timeout: UInt64)
-    let asksForCertificates: Bool
+    let requestsClientCertificates: Bool
     /// The value of `Strict-Transport-Security`; nil for none.
     let strictTransport: [UInt8]?
     /// The query parameters that carry tokens on any route, which are removed from logs.
@@ -65,13 +65,13 @@ struct ListenerSettings: Sendable {
     /// Responds to ACME HTTP-01 challenges before routing, if any are expected.
     let challenges: HTTPChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
-    var gate: ListenerRequestLimits?
+    var requestLimits: ListenerRequestLimits?
     /// Nil for subrequests and standalone listeners.
     var bans: ListenerBans?
     /// The limits on each client of a tcp or udp listener; nil for none.
     let arrivalLimits: L4ClientLimits?
     /// The default response rules, which routes may override.
-    var answers: ResponsePolicy?
+    var responseRules: ResponsePolicy?
     /// Set only for UDP listeners.
     let sessions: UDPSessionSettings?
     /// Nil if tracing is disabled.
@@ -84,11 +84,11 @@ struct ListenerSettings: Sendable {
         /// The headers stripped from client requests on every route.
         let hidden: HeaderNameSet
         /// All headers that authentication may set.
-        let proven: HeaderNameSet
+        let authenticated: HeaderNameSet
 
-        init?(_ needs: ListenerRoutes.Requirements) {
-            (self.hidden, self.proven) = (HeaderNameSet(needs.hiddenHeaders), HeaderNameSet(needs.identityHeaders))
-            if self.hidden.isEmpty && self.proven.isEmpty { return nil }
+        init?(_ requirements: ListenerRoutes.Requirements) {
+            (self.hidden, self.authenticated) = (HeaderNameSet(requirements.hiddenHeaders), HeaderNameSet(requirements.identityHeaders))
+            if self.hidden.isEmpty && self.authenticated.isEmpty { return nil }
         }
     }
 
@@ -96,12 +96,12 @@ struct ListenerSettings: Sendable {
     struct ListenerCORS: Sendable {
         let rules: CORSRules
         /// Whether no route overrides the rules, so a preflight without a route can be allowed.
-        let holdForAll: Bool
+        let appliesToAllRoutes: Bool
 
-        init?(_ listener: Listener, _ needs: ListenerRoutes.Requirements) {
-            guard let cors = listener.crossOrigin else { return nil }
+        init?(_ listener: Listener, _ requirements: ListenerRoutes.Requirements) {
+            guard let cors = listener.cors else { return nil }
             self.rules = CORSRules(cors)
-            self.holdForAll = !needs.hasOwnOrigins
+            self.appliesToAllRoutes = !requirements.overridesCORS
         }
     }
 
@@ -125,14 +125,14 @@ struct ListenerSettings: Sendable {
         /// How many connections each client has, for limits on that.
         var clients = ClientConnectionCounts()
         /// The cache of checked passwords and tokens.
-        var findings = AuthResultCache()
+        var authCache = AuthResultCache()
         /// The node's ACME certificates, if any.
         var issued: IssuedCertificates?
         /// The configuration's maps; nil without any.
         var maps: CompiledMaps?
         /// The node's ban table and the exempt address ranges.
         var bans: (book: BanTable, excepted: [AddressRange])?
-        var signIns: OIDCSessionRegistry?
+        var oidcSessions: OIDCSessionRegistry?
     }
 
     /// Compiles a listener's settings, and throws if a route is invalid.
@@ -145,30 +145,30 @@ struct ListenerSettings: Sendable {
         tls: ListenerTLS?,
         limits: SharedResources? = nil,
         loopIdentity: String = "apus",
-        former: ListenerRoutes? = nil
+        previous: ListenerRoutes? = nil
     ) throws {
         self.name = listener.name
-        self.loopMark = PinnedString(CDNLoopToken.place(node: loopIdentity, listener: listener.name))
+        self.loopToken = PinnedString(CDNLoopToken.prefix(node: loopIdentity, listener: listener.name))
         self.via = listener.via.map { ViaHeader($0) }
         let limits = limits ?? SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
         self.slots = limits.slots
-        let maker = limits.maker(for: listener)
-        self.bans = maker.bans
-        self.arrivalLimits = L4ClientLimits(listener, maker: maker)
-        let routes = try ListenerRoutes(listener, limiters: maker, limits: limits, former: former)
-        (self.routes, self.router, self.access, self.signIns) = (routes, routes.router, routes.access, routes.signIns)
-        let needs = routes.needs
-        self.challenges = HTTPChallengeResponder(limits.issued, listener: listener, isRouted: needs.namesChallenges)
-        self.gate = ListenerRequestLimits(listener, maker: maker, limits: limits)
+        let factory = limits.limiterFactory(for: listener)
+        self.bans = factory.bans
+        self.arrivalLimits = L4ClientLimits(listener, factory: factory)
+        let routes = try ListenerRoutes(listener, limiters: factory, limits: limits, previous: previous)
+        (self.routes, self.router, self.access, self.oidcAuthenticators) = (routes, routes.router, routes.access, routes.oidcAuthenticators)
+        let requirements = routes.requirements
+        self.challenges = HTTPChallengeResponder(limits.issued, listener: listener, isRouted: requirements.routesACMEChallenges)
+        self.requestLimits = ListenerRequestLimits(listener, factory: factory, limits: limits)
         self.traces = TraceSettings(listener)
         self.maps = limits.maps
-        self.answers = try ResponsePolicy(listener.answers, shelf: routes.shelf)
-        self.origins = ListenerCORS(listener, needs)
-        self.identity = IdentityNames(needs)
+        self.responseRules = try ResponsePolicy(listener.responseSettings, pageCache: routes.errorPages)
+        self.cors = ListenerCORS(listener, requirements)
+        self.identity = IdentityNames(requirements)
         self.streamRouter = listener.streams.map { TCPRouter($0) }
         let head = listener.limits
-        self.headLimits = HeadLimits(headerSize: head.headerSize, headerFields: head.headerFields)
-        self.bodySizeMax = listener.limits.bodySize.map { UInt64($0) } ?? .max
+        self.headLimits = HeadLimits(headerSize: head.headerSize, headerCount: head.headerCount)
+        self.maxBodySize = listener.limits.bodySize.map { UInt64($0) } ?? .max
         self.headTimeout = listener.timeouts.head.nanoseconds
         self.bodyTimeout = listener.timeouts.body.nanoseconds
         self.idleTimeout = listener.timeouts.idle.nanoseconds
@@ -176,38 +176,38 @@ struct ListenerSettings: Sendable {
         self.acceptFrom = AddressSet(listener.acceptFrom)
         self.acceptProxy = AddressSet(listener.acceptProxy)
         self.trustedProxies = AddressSet(listener.trustedProxies)
-        self.fieldTrust = TrustedForwardingHeaders(listener)
-        self.looksAtPeers = !self.acceptProxy.isEmpty || !self.trustedProxies.isEmpty
+        self.headerTrust = TrustedForwardingHeaders(listener)
+        self.hasProxyPeers = !self.acceptProxy.isEmpty || !self.trustedProxies.isEmpty
         self.fallbackHost = Array(fallbackHost.utf8)
         self.upgrades = UpgradeProtocols(listener.upgrades)
         self.tls = tls
-        self.speaksHTTP2 = listener.http2
+        self.isHTTP2Enabled = listener.http2
         self.http2 = HTTP2Configuration(
-            serving: self.headLimits,
+            requestLimits: self.headLimits,
             streams: head.concurrentStreams,
-            takesTunnels: needs.takesTunnels
+            supportsExtendedConnect: requirements.allowsUpgrades
         )
         let handshakes = listener.tls?.handshakes ?? .defaults
         self.http3 = HTTP3Configuration(listener, limits: self.headLimits)
         self.handshakes = (handshakes.limit, handshakes.timeout.nanoseconds)
-        self.asksForCertificates = listener.tls?.clientCertificates != nil
-        self.strictTransport = listener.tls?.hsts.map { Array($0.fieldValue.utf8) }
+        self.requestsClientCertificates = listener.tls?.clientCertificates != nil
+        self.strictTransport = listener.tls?.hsts.map { Array($0.headerValue.utf8) }
         self.sessions = UDPSessionSettings(listener)
-        self.tokenParameters = needs.tokenParameters.isEmpty ? nil : Set(needs.tokenParameters.map { Array($0.utf8) })
+        self.tokenParameters = requirements.tokenParameters.isEmpty ? nil : Set(requirements.tokenParameters.map { Array($0.utf8) })
     }
 }
 
 extension ListenerSettings.SharedResources {
-    fileprivate func maker(for listener: Listener) -> LimiterFactory {
-        let bans = self.bans.map { ListenerBans(listener, excepted: $0.excepted, book: $0.book, buckets: self.buckets) }
+    fileprivate func limiterFactory(for listener: Listener) -> LimiterFactory {
+        let bans = self.bans.map { ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, buckets: self.buckets) }
         return LimiterFactory(listener: listener.name, table: self.buckets, clients: self.clients, bans: bans)
     }
 }
 
 extension ListenerRequestLimits {
-    fileprivate convenience init?(_ listener: Listener, maker: LimiterFactory, limits: ListenerSettings.SharedResources) {
+    fileprivate convenience init?(_ listener: Listener, factory: LimiterFactory, limits: ListenerSettings.SharedResources) {
         self.init(
-            limits: maker.limits(listener.rateLimit, listener.clientLimit, bans: listener.bans),
+            limits: factory.limits(listener.rateLimit, listener.clientLimit, bans: listener.bans),
             slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)
         )
     }
@@ -220,10 +220,10 @@ extension HTTP3Configuration {
         // Let Apus close an idle connection gracefully before QUIC's idle timeout drops it silently.
         let idle = max(listener.timeouts.idle, listener.timeouts.head) + .seconds(5)
         self.init(
-            serving: limits,
+            requestLimits: limits,
             streams: listener.limits.concurrentStreams,
             timeouts: (tls.handshakes.timeout.nanoseconds, idle.nanoseconds),
-            asksForCertificate: tls.clientCertificates != nil
+            requestsClientCertificate: tls.clientCertificates != nil
         )
     }
 }
@@ -234,7 +234,7 @@ extension TrustedForwardingHeaders {
         self = .forwarded
         // If Apus requests client certificates itself, only it sets the header, even when the client sent none.
         if listener.tls?.clientCertificates == nil { self.insert(.certificate) }
-        for field in listener.trustedFields {
+        for field in listener.trustedHeaders {
             switch field {
             case .port: self.insert(.port)
             case .prefix: self.insert(.prefix)
@@ -246,7 +246,7 @@ extension TrustedForwardingHeaders {
 
 extension Listener.HSTS {
     /// The `Strict-Transport-Security` value (RFC 6797 section 6.1).
-    fileprivate var fieldValue: String {
+    fileprivate var headerValue: String {
         "max-age=\(self.maxAge.components.seconds)" + (self.includesSubdomains ? "; includeSubDomains" : "")
             + (self.isPreloaded ? "; preload" : "")
     }

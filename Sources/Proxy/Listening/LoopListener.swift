@@ -13,13 +13,13 @@ final class LoopListener: @unchecked Sendable {
     var settings: ListenerSettings {
         didSet {
             self.routeCounts.replace(oldValue.routes, by: self.settings.routes)
-            self.proven = self.settings.identity.map { IdentityHeaders($0.hidden) }
+            self.identityHeaders = self.settings.identity.map { IdentityHeaders($0.hidden) }
         }
     }
     /// The configuration's maps; nil without any.
     private(set) var maps: MapEvaluator?
     /// The identity headers of an unauthenticated request, or nil if the listener has none.
-    private(set) var proven: IdentityHeaders?
+    private(set) var identityHeaders: IdentityHeaders?
     /// The pools, in the order that the settings' routes refer to; replaced together with the settings.
     var pools: [LoopPool] = []
     /// Whether a reload has removed the listener.
@@ -41,7 +41,7 @@ final class LoopListener: @unchecked Sendable {
     init(_ settings: ListenerSettings) {
         self.settings = settings
         self.trust = settings.tls?.clientTrust
-        self.proven = settings.identity.map { IdentityHeaders($0.hidden) }
+        self.identityHeaders = settings.identity.map { IdentityHeaders($0.hidden) }
     }
 
     var name: String { self.settings.name }
@@ -56,9 +56,9 @@ final class LoopListener: @unchecked Sendable {
 
 extension LoopListener {
     /// Returns whether a peer is denied or banned before anything is read from it, and counts the rejection.
-    func turnsAway(_ peer: IPAddress?) -> Bool {
+    func rejects(_ peer: IPAddress?) -> Bool {
         let isAccepted = self.settings.acceptFrom.isEmpty || self.settings.acceptFrom.contains(peer)
-        guard !isAccepted || self.settings.bans?.turnsAway(peer) == true else { return false }
+        guard !isAccepted || self.settings.bans?.rejectsConnection(peer) == true else { return false }
         self.metrics.reasons[Int((isAccepted ? LocalResponseReason.banned : .notAccepted).rawValue)] &+= 1
         return true
     }
@@ -69,26 +69,26 @@ extension LoopListener {
         settings.router = router
         settings.access = []
         settings.identity = nil
-        settings.origins = nil
-        settings.gate = nil
+        settings.cors = nil
+        settings.requestLimits = nil
         settings.bans = nil
-        settings.signIns = nil
-        settings.answers = nil
+        settings.oidcAuthenticators = nil
+        settings.responseRules = nil
         return LoopListener(settings)
     }
 
     /// Instantiates the settings' maps with the event loop's scan budget.
-    func takeMaps(budget: MatchBudget) {
+    func loadMaps(budget: MatchBudget) {
         self.maps = self.settings.maps.map { MapEvaluator($0, budget: budget) }
     }
 
     /// Drains existing connections if the trusted client CAs have changed.
     ///
     /// They may stay if client certificates are no longer required.
-    func renewTrust() {
-        let present = self.settings.tls?.clientTrust
-        guard present != self.trust else { return }
-        self.trust = present
-        if present != nil { self.trustGeneration &+= 1 }
+    func updateClientTrust() {
+        let current = self.settings.tls?.clientTrust
+        guard current != self.trust else { return }
+        self.trust = current
+        if current != nil { self.trustGeneration &+= 1 }
     }
 }

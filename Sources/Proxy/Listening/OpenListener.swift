@@ -26,7 +26,7 @@ struct OpenListener: Sendable {
     /// Nil once the listener has been stopped.
     var acceptor: (any ConnectionAcceptor)?
     /// One dispatcher per event loop.
-    var entrances: [ConnectionDispatcher] = []
+    var dispatchers: [ConnectionDispatcher] = []
     /// The HTTP/3 acceptors.
     ///
     /// Only a listener's first socket has any.
@@ -57,7 +57,7 @@ extension ProxyServer {
     ///
     /// `retiring` sockets may still hold the address. Throws ``ListeningSocket/Failure`` or a route error, leaving
     /// nothing open.
-    func bind(_ listener: Listener, beside leaving: RetiringSockets = RetiringSockets()) throws -> [BoundListener] {
+    func bind(_ listener: Listener, beside retiring: RetiringSockets = RetiringSockets()) throws -> [BoundListener] {
         var bound: [BoundListener] = []
         let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued) }
         let slots = ListenerConcurrencyLimits(listener)
@@ -66,7 +66,7 @@ extension ProxyServer {
         do {
             for inherited in self.inherited where inherited.isFor(listener) {
                 bound.append(
-                    try self.settle(listener, tls: tls, slots: slots, on: try ListeningSocket.adopt(inherited))
+                    try self.makeBoundListener(listener, tls: tls, slots: slots, on: try ListeningSocket.adopt(inherited))
                 )
             }
             if bound.isEmpty {
@@ -77,8 +77,8 @@ extension ProxyServer {
                         errno: ENOENT
                     )
                 }
-                let (socket, quic) = try self.openSockets(of: listener, at: address, beside: leaving)
-                bound.append(try self.settle(listener, tls: tls, slots: slots, on: socket))
+                let (socket, quic) = try self.openSockets(of: listener, at: address, beside: retiring)
+                bound.append(try self.makeBoundListener(listener, tls: tls, slots: slots, on: socket))
                 bound[0].quic = quic
             } else {
                 bound[0].quic = try self.bindQUIC(for: listener, at: bound[0].socket.localAddress, isInherited: true)
@@ -98,27 +98,27 @@ extension ProxyServer {
     private func openSockets(
         of listener: Listener,
         at address: Endpoint,
-        beside leaving: RetiringSockets,
+        beside retiring: RetiringSockets,
         attempts: Int = 8
     ) throws -> (ListeningSocket, [QUICSockets]) {
-        let socket = listener.sessions != nil ? try DatagramSocket.reserve(address) : try leaving.open(address)
+        let socket = listener.sessions != nil ? try DatagramSocket.reserve(address) : try retiring.open(address)
         do {
             return (socket, try self.bindQUIC(for: listener, at: socket.localAddress, isInherited: false))
         } catch {
             socket.close()
             guard case .ip(_, port: 0) = address, attempts > 0 else { throw error }
-            return try self.openSockets(of: listener, at: address, beside: leaving, attempts: attempts - 1)
+            return try self.openSockets(of: listener, at: address, beside: retiring, attempts: attempts - 1)
         }
     }
 
-    private func settle(
+    private func makeBoundListener(
         _ listener: Listener,
         tls: ListenerTLS?,
         slots: ListenerConcurrencyLimits,
         on socket: ListeningSocket
     ) throws -> BoundListener {
         do {
-            let host = Endpoint(socket.localAddress).hostField
+            let host = Endpoint(socket.localAddress).hostHeader
             let settings = try ListenerSettings(
                 listener,
                 fallbackHost: host,
@@ -137,11 +137,11 @@ extension ProxyServer {
     func open(_ bound: BoundListener) async throws -> OpenListener {
         let text = Endpoint(bound.socket.localAddress).text
         do {
-            let entrances = try await self.entrances(of: bound)
-            let acceptor = try await self.acceptor(of: bound, entrances: entrances)
+            let dispatchers = try await self.dispatchers(of: bound)
+            let acceptor = try await self.acceptor(of: bound, dispatchers: dispatchers)
             let metadata: Logger.Metadata = ["listener": "\(bound.listener.name)", "address": "\(text)"]
             self.logger.notice("listening", metadata: metadata)
-            if bound.socket.isAhead {
+            if bound.socket.isFreeBound {
                 self.logger.warning("listen address is not assigned to this host yet", metadata: metadata)
             }
             return OpenListener(
@@ -153,8 +153,8 @@ extension ProxyServer {
                 routes: bound.settings.routes,
                 slots: bound.settings.slots,
                 acceptor: acceptor,
-                entrances: entrances,
-                quic: await self.startQUIC(bound.quic, of: bound.listener.name, entrances: entrances)
+                dispatchers: dispatchers,
+                quic: await self.startQUIC(bound.quic, of: bound.listener.name, dispatchers: dispatchers)
             )
         } catch {
             bound.socket.close()
@@ -163,33 +163,33 @@ extension ProxyServer {
     }
 
     /// Adds the listener to all event loops.
-    private func entrances(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
-        var entrances: [ConnectionDispatcher] = []
+    private func dispatchers(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
+        var dispatchers: [ConnectionDispatcher] = []
         for worker in self.workers {
-            let entrance = ConnectionDispatcher(worker: worker, listener: LoopListener(bound.settings))
-            entrances.append(entrance)
-            try await worker.eventLoop.submit { worker.add(entrance.listener) }.get()
+            let dispatcher = ConnectionDispatcher(worker: worker, listener: LoopListener(bound.settings))
+            dispatchers.append(dispatcher)
+            try await worker.eventLoop.submit { worker.add(dispatcher.listener) }.get()
         }
-        return entrances
+        return dispatchers
     }
 
-    private func acceptor(of bound: BoundListener, entrances: [ConnectionDispatcher]) async throws -> any ConnectionAcceptor {
-        let alarm = AcceptErrorLogger(listener: bound.listener.name, logger: self.logger)
+    private func acceptor(of bound: BoundListener, dispatchers: [ConnectionDispatcher]) async throws -> any ConnectionAcceptor {
+        let errorLogger = AcceptErrorLogger(listener: bound.listener.name, logger: self.logger)
         if let sessions = bound.settings.sessions {
-            return try await DatagramAcceptor.start(bound, settings: sessions, entrances: entrances, alarm: alarm)
+            return try await DatagramAcceptor.start(bound, settings: sessions, dispatchers: dispatchers, errorLogger: errorLogger)
         }
         if bound.socket.isInherited {
             return try InheritedAcceptor.start(
                 bound.socket,
-                entrances: entrances,
+                dispatchers: dispatchers,
                 slots: bound.settings.slots.connections,
                 shared: self.cluster.accepting,
-                alarm: alarm
+                errorLogger: errorLogger
             )
         }
         // Different listeners are accepted on different loops.
-        let index = self.state.withLockedValue { $0.listeners.count } % entrances.count
-        return try await SocketAcceptor.start(bound.socket, on: entrances[index], entrances: entrances, alarm: alarm)
+        let index = self.state.withLockedValue { $0.listeners.count } % dispatchers.count
+        return try await SocketAcceptor.start(bound.socket, on: dispatchers[index], dispatchers: dispatchers, errorLogger: errorLogger)
     }
 }
 

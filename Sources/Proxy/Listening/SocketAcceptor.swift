@@ -10,13 +10,13 @@ import Synchronization
 /// Confined to that event loop, unless noted otherwise.
 final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendable {
     /// The delay before retrying after resource exhaustion.
-    private static let pauseTime = TimeAmount.milliseconds(100)
+    private static let retryDelay = TimeAmount.milliseconds(100)
 
     let socket: ListeningSocket
     private let loop: SocketLoop
     private let listener: LoopListener
-    private let entrances: [ConnectionDispatcher]
-    private let alarm: AcceptErrorLogger
+    private let dispatchers: [ConnectionDispatcher]
+    private let errorLogger: AcceptErrorLogger
     private var next = 0
     /// Whether the socket is registered with epoll.
     private var isWatching = false
@@ -27,14 +27,14 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         _ socket: ListeningSocket,
         loop: SocketLoop,
         listener: LoopListener,
-        entrances: [ConnectionDispatcher],
-        alarm: AcceptErrorLogger
+        dispatchers: [ConnectionDispatcher],
+        errorLogger: AcceptErrorLogger
     ) {
         self.socket = socket
         self.loop = loop
         self.listener = listener
-        self.entrances = entrances
-        self.alarm = alarm
+        self.dispatchers = dispatchers
+        self.errorLogger = errorLogger
     }
 
     /// Starts accepting on the event loop of `first`, and takes ownership of the socket.
@@ -43,16 +43,16 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     static func start(
         _ socket: ListeningSocket,
         on first: ConnectionDispatcher,
-        entrances: [ConnectionDispatcher],
-        alarm: AcceptErrorLogger
+        dispatchers: [ConnectionDispatcher],
+        errorLogger: AcceptErrorLogger
     ) async throws -> SocketAcceptor {
         let loop = first.worker.sockets
         let acceptor = SocketAcceptor(
             socket,
             loop: loop,
             listener: first.listener,
-            entrances: entrances,
-            alarm: alarm
+            dispatchers: dispatchers,
+            errorLogger: errorLogger
         )
         // Accepting must not block: the client may be gone by the time that the loop is woken.
         let flags = fcntl(socket.descriptor, F_GETFL)
@@ -71,7 +71,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     // MARK: Accepting
 
     /// The limit on accepts per event loop iteration, so that established connections are not delayed.
-    private static let acceptsMax = 32
+    private static let maxAcceptsPerIteration = 32
     /// If the backlog length is unknown, one connection is accepted per this many events in the iteration.
     private static let eventsPerAccept = 8
 
@@ -79,21 +79,21 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         guard self.isWatching else { return }
         // Querying the backlog is cheaper than a failed accept, which costs a tenth of a short request.
         let waiting = StreamSocket.waitingConnections(in: self.socket.descriptor)
-        self.accept(atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.acceptsMax))
+        self.accept(atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.maxAcceptsPerIteration))
     }
 
     /// Accepts up to `count` connections, within the connection limit.
     private func accept(atMost count: Int) {
         let slots = self.listener.settings.slots.connections
         for _ in 0..<count where !self.isBroken {
-            guard slots.room > 0 else {
-                self.waitForRoom(in: slots)
+            guard slots.available > 0 else {
+                self.pauseUntilAvailable(in: slots)
                 return
             }
             do throws(IOError) {
                 guard let connection = try StreamSocket.accept(from: self.socket.descriptor) else { return }
                 if self.isClosed { ListeningSocket.setMinimumTTL(0, on: connection.socket) }
-                self.take(connection, of: slots)
+                self.dispatch(connection, of: slots)
             } catch {
                 self.failed(error)
                 if !self.isWatching { return }
@@ -101,14 +101,14 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         }
     }
 
-    private func take(_ connection: AcceptedSocket, of slots: ConnectionSlots) {
+    private func dispatch(_ connection: AcceptedSocket, of slots: ConnectionSlots) {
         var whenClosed: (@Sendable () -> Void)?
         if slots.isLimited {
-            slots.enter()
-            whenClosed = { slots.leave() }
+            slots.acquire()
+            whenClosed = { slots.release() }
         }
-        self.entrances[self.next].take(connection, whenClosed: whenClosed)
-        self.next = (self.next + 1) % self.entrances.count
+        self.dispatchers[self.next].dispatch(connection, whenClosed: whenClosed)
+        self.next = (self.next + 1) % self.dispatchers.count
     }
 
     private func failed(_ failure: IOError) {
@@ -117,11 +117,11 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         case EBADF, EINVAL, ENOTSOCK, EOPNOTSUPP:
             self.unwatch()
             self.broken.store(true, ordering: .relaxed)
-            self.alarm.closed()
+            self.errorLogger.closed()
         case let code where IOError.exhaustionCodes.contains(code):
-            self.alarm.failed(failure)
+            self.errorLogger.failed(failure)
             self.unwatch()
-            self.loop.scheduleTask(in: Self.pauseTime) { self.watchAgain() }
+            self.loop.scheduleTask(in: Self.retryDelay) { self.watchAgain() }
         default:
             // A client that disconnects before it is accepted is not an error.
             break
@@ -129,9 +129,9 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     }
 
     /// Leaves new connections in the kernel's backlog until a slot is free.
-    private func waitForRoom(in slots: ConnectionSlots) {
+    private func pauseUntilAvailable(in slots: ConnectionSlots) {
         self.unwatch()
-        slots.whenRoom { self.loop.execute { self.watchAgain() } }
+        slots.whenAvailable { self.loop.execute { self.watchAgain() } }
     }
 
     private func watch() -> Bool {
@@ -149,7 +149,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     private func watchAgain() {
         guard !self.isClosed, !self.isBroken else { return }
         // Registration can fail for lack of memory, so retry later.
-        if !self.watch() { self.loop.scheduleTask(in: Self.pauseTime) { self.watchAgain() } }
+        if !self.watch() { self.loop.scheduleTask(in: Self.retryDelay) { self.watchAgain() } }
     }
 
     // MARK: Shutdown (any thread)
@@ -166,12 +166,12 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         self.isClosed = true
         if !self.isBroken {
             // Otherwise a steady stream of clients would keep the backlog from emptying.
-            self.socket.keepOutNewConnections()
+            self.socket.blockNewConnections()
             self.accept(atMost: 2 * Int(ListeningSocket.backlog))
         }
         self.unwatch()
         Glibc.close(self.socket.descriptor)
         // This iteration of the event loop may have more events for this object.
-        self.loop.keepForThisTurn(self)
+        self.loop.retainForIteration(self)
     }
 }

@@ -4,9 +4,9 @@ package import Logs
 /// A configured access log: its destination and format.
 final class AccessLog: Sendable {
     /// The write queue limit: about one second of output on a busy node.
-    private static let waitingBytesMax = 64 << 20
+    private static let maxQueuedBytes = 64 << 20
 
-    let place: Configuration.Log.AccessDestination
+    let destination: Configuration.Log.AccessDestination
     let format: Configuration.Log.AccessFormat
     let output: LogOutput
     /// Nil for the JSON format.
@@ -14,39 +14,39 @@ final class AccessLog: Sendable {
     /// Whether secrets in URLs are redacted by ``ShownURL``.
     let redacts: Bool
     /// The maximum line length in bytes, including the line feed.
-    let lineMax: Int
-    private let messageMax: Int?
+    let maxLineLength: Int
+    private let maxMessageSize: Int?
 
     /// Returns nil if access logging is off.
     ///
     /// The previous log's output is reused if the destination is unchanged.
-    init?(_ log: Configuration.Log, former: AccessLog? = nil, counts: LogLossCounters) {
-        let place: LogOutput.Destination
+    init?(_ log: Configuration.Log, previous: AccessLog? = nil, counts: LogLossCounters) {
+        let destination: LogOutput.Destination
         switch log.access {
         case .off: return nil
-        case .stdout: place = .descriptor(1)
-        case .file(let path): place = .file(path)
-        case .syslog(let server): place = .syslog(SyslogServer(server))
+        case .stdout: destination = .descriptor(1)
+        case .file(let path): destination = .file(path)
+        case .syslog(let server): destination = .syslog(SyslogServer(server))
         }
-        self.place = log.access
+        self.destination = log.access
         self.format = log.accessFormat
-        self.redacts = log.redactsAccess
-        let kept = former?.place == log.access ? former?.output : nil
-        self.output = kept ?? LogOutput(place, bytesMax: Self.waitingBytesMax, counts: counts)
-        self.messageMax = log.messageMax
-        self.lineMax = place.lineMax(log.messageMax)
+        self.redacts = log.redactsAccessLog
+        let kept = previous?.destination == log.access ? previous?.output : nil
+        self.output = kept ?? LogOutput(destination, bytesMax: Self.maxQueuedBytes, counts: counts)
+        self.maxMessageSize = log.maxMessageSize
+        self.maxLineLength = destination.lineMax(log.maxMessageSize)
         self.template =
             if case .template(let template) = log.accessFormat {
-                AccessLogTemplate(template, redacts: log.redactsAccess, isForOutput: log.access == .stdout)
+                AccessLogTemplate(template, redacts: log.redactsAccessLog, isStdout: log.access == .stdout)
             } else {
                 nil
             }
     }
 
     /// Whether a configuration specifies this same log.
-    func isFor(_ log: Configuration.Log) -> Bool {
-        self.place == log.access && self.format == log.accessFormat && self.redacts == log.redactsAccess
-            && self.messageMax == log.messageMax
+    func matches(_ log: Configuration.Log) -> Bool {
+        self.destination == log.access && self.format == log.accessFormat && self.redacts == log.redactsAccessLog
+            && self.maxMessageSize == log.maxMessageSize
     }
 }
 

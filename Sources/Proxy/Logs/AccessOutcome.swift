@@ -9,13 +9,13 @@ struct AccessLogOutcome {
     var user = ""
     /// The response status, or 0 if there was no response.
     var status = 0
-    var callStatus: Int?
+    var grpcStatus: Int?
     var pool: LoopPool?
     /// The last backend; nil when there was none.
     var backend: SharedBackend?
     var reason: LocalResponseReason?
     var end: UDPSessionEndReason?
-    var fault: InvalidResponseError?
+    var errorDetail: InvalidResponseError?
     var failedAttempts = ""
     var trace: TraceContext?
     var retries = 0
@@ -23,7 +23,7 @@ struct AccessLogOutcome {
     var datagrams: (in: Int, out: Int)?
     // Nanoseconds since the start, or nil if the event did not occur.
     var sent: UInt64?
-    var answered: UInt64?
+    var responseStarted: UInt64?
     var connected: UInt64?
     var total: UInt64 = 0
 
@@ -32,31 +32,31 @@ struct AccessLogOutcome {
         switch value {
         case .user: self.user.isEmpty ? nil : self.user
         case .status: self.status == 0 ? nil : "\(self.status)"
-        case .grpcStatus: self.callStatus.map { "\($0)" }
+        case .grpcStatus: self.grpcStatus.map { "\($0)" }
         case .pool: self.pool?.settings.name
         case .backend: self.backend?.name
         case .error: self.reason.map { "\($0.errorType)" }
         case .reason: self.reason.map { "\($0.name)" } ?? self.end.map { "\($0.name)" }
-        case .cause: self.fault?.text
+        case .cause: self.errorDetail?.message
         case .failedAttempts: self.failedAttempts.isEmpty ? nil : self.failedAttempts
         case .retries: "\(self.retries)"
-        case .traceID: self.trace?.traceText
-        case .spanID: self.trace?.spanText
+        case .traceID: self.trace?.traceIDHex
+        case .spanID: self.trace?.spanIDHex
         case .bytesIn: "\(self.bytes.in)"
         case .bytesOut: "\(self.bytes.out)"
         case .datagramsIn: self.datagrams.map { "\($0.in)" }
         case .datagramsOut: self.datagrams.map { "\($0.out)" }
         case .sentTime: self.sent.map(Self.milliseconds)
-        case .answeredTime: self.answered.map(Self.milliseconds)
+        case .responseStartTime: self.responseStarted.map(Self.milliseconds)
         case .connectedTime: self.connected.map(Self.milliseconds)
         case .totalTime: Self.milliseconds(self.total)
         // Dividing by 1,000 lets the millisecond formatter produce seconds.
         case .sentSeconds: self.sent.map { Self.milliseconds($0 / 1_000) }
-        case .answeredSeconds: self.answered.map { Self.milliseconds($0 / 1_000) }
+        case .responseStartSeconds: self.responseStarted.map { Self.milliseconds($0 / 1_000) }
         case .totalSeconds: Self.milliseconds(self.total / 1_000)
         // Written when the request begins.
         case .time, .listener, .client, .method, .target, .protocol, .userAgent, .referer, .tlsVersion, .serverName,
-            .request, .commonTime:
+            .request, .commonLogTime:
             nil
         }
     }

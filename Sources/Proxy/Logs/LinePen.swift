@@ -48,13 +48,13 @@ struct LogLineWriter {
 extension ByteBuffer {
     /// Calls `body` with a writer that may append up to `maxLength` bytes.
     @inline(__always)
-    mutating func write(room: Int, _ body: (inout LogLineWriter) -> Void) {
-        self.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { place in
-            guard let start = place.baseAddress else { return 0 }
-            var pen = LogLineWriter(start)
-            body(&pen)
-            assert(pen.count <= room)
-            return pen.count
+    mutating func write(maxLength: Int, _ body: (inout LogLineWriter) -> Void) {
+        self.writeWithUnsafeMutableBytes(minimumWritableBytes: maxLength) { memory in
+            guard let start = memory.baseAddress else { return 0 }
+            var writer = LogLineWriter(start)
+            body(&writer)
+            assert(writer.count <= maxLength)
+            return writer.count
         }
     }
 
@@ -64,7 +64,7 @@ extension ByteBuffer {
     mutating func writeEscaped(_ text: UnsafeRawBufferPointer) {
         var rest = text
         while true {
-            let plain = rest.plainPrefix
+            let plain = rest.unescapedPrefixLength
             self.writeBytes(UnsafeRawBufferPointer(rebasing: rest[..<plain]))
             guard plain < rest.count else { return }
             self.writeBytes(EscapedByte.json(rest[plain]))
@@ -96,7 +96,7 @@ enum EscapedByte {
 
 extension UnsafeRawBufferPointer {
     /// The number of leading bytes that need no JSON escaping: printable ASCII except quotes and backslashes.
-    var plainPrefix: Int {
+    var unescapedPrefixLength: Int {
         var offset = 0
         // Check eight bytes at a time. False positives only fall back to the byte loop; there are no false negatives.
         while offset + 8 <= self.count {

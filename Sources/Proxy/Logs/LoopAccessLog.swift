@@ -37,20 +37,20 @@ final class LoopAccessLog: @unchecked Sendable {
         }
         line.writeStaticString("{\"time\":\"")
         line.writeString(self.clock.timestamp)
-        line.write(room: 40) { pen in
-            pen.write(milliseconds < 10 ? ".00" : milliseconds < 100 ? ".0" : ".")
-            pen.write(UInt64(milliseconds))
-            pen.write("Z\",\"listener\":\"")
+        line.write(maxLength: 40) { writer in
+            writer.write(milliseconds < 10 ? ".00" : milliseconds < 100 ? ".0" : ".")
+            writer.write(UInt64(milliseconds))
+            writer.write("Z\",\"listener\":\"")
         }
         line.writeEscaped(listener)
         line.writeStaticString("\",\"client\":\"")
         line.writeEscaped(client)
         line.writeStaticString("\"")
         if let version = tls?.version {
-            line.write(room: 40) { pen in
-                pen.write(",\"tls_version\":\"")
-                pen.write(version)
-                pen.write("\"")
+            line.write(maxLength: 40) { writer in
+                writer.write(",\"tls_version\":\"")
+                writer.write(version)
+                writer.write("\"")
             }
         }
     }
@@ -75,7 +75,7 @@ final class LoopAccessLog: @unchecked Sendable {
     /// Writes the values from the request head while it is available.
     ///
     /// A nil `version` uses the head's. A nil `requestID` uses the client's `X-Request-ID`.
-    func describe(
+    func writeRequest(
         _ line: inout ByteBuffer,
         _ request: RequestView,
         version: HTTPVersion? = nil,
@@ -84,8 +84,8 @@ final class LoopAccessLog: @unchecked Sendable {
         let (head, bytes) = (request.parser.request, request.bytes)
         let version = (version ?? (head.minorVersion == 0 ? .http10 : .http11)).name
         if let template = self.template {
-            let told = request.field("x-request-id").map { String(decoding: $0, as: UTF8.self) }
-            template.describe(&line, request, version: version, requestID: requestID ?? told ?? "")
+            let forwardedID = request.header("x-request-id").map { String(decoding: $0, as: UTF8.self) }
+            template.captureRequest(&line, request, version: version, requestID: requestID ?? forwardedID ?? "")
             return
         }
         line.writeStaticString(",\"method\":\"")
@@ -94,13 +94,13 @@ final class LoopAccessLog: @unchecked Sendable {
         line.writeEscaped(head.authority.slice(of: bytes))
         line.writeStaticString("\",\"target\":\"")
         self.write(url: head.target.slice(of: bytes), hasQuery: head.hasQuery, to: &line)
-        line.write(room: 40) { pen in
-            pen.write("\",\"protocol\":\"")
-            pen.write(version)
-            pen.write("\"")
+        line.write(maxLength: 40) { writer in
+            writer.write("\",\"protocol\":\"")
+            writer.write(version)
+            writer.write("\"")
         }
-        self.write(",\"user_agent\":\"", request.field("user-agent"), to: &line)
-        if let referer = request.field("referer"), !referer.isEmpty {
+        self.write(",\"user_agent\":\"", request.header("user-agent"), to: &line)
+        if let referer = request.header("referer"), !referer.isEmpty {
             line.writeStaticString(",\"referer\":\"")
             self.write(url: referer, to: &line)
             line.writeStaticString("\"")
@@ -110,18 +110,18 @@ final class LoopAccessLog: @unchecked Sendable {
             line.writeEscaped(requestID)
             line.writeStaticString("\"")
         } else {
-            self.write(",\"request_id\":\"", request.field("x-request-id"), to: &line)
+            self.write(",\"request_id\":\"", request.header("x-request-id"), to: &line)
         }
     }
 
     /// Rewrites the values that may depend on the authenticated identity.
-    func describeAgain(_ line: inout ByteBuffer, _ request: RequestView) {
-        self.template?.describeAgain(&line, request)
+    func updateIdentityFields(_ line: inout ByteBuffer, _ request: RequestView) {
+        self.template?.updateIdentityFields(&line, request)
     }
 
     private func write(url: UnsafeRawBufferPointer, hasQuery: Bool = true, to line: inout ByteBuffer) {
         if hasQuery, self.log.redacts {
-            URLRedactor.pieces(of: url) { line.writeEscaped($0) }
+            URLRedactor.forEachSlice(of: url) { line.writeEscaped($0) }
         } else {
             line.writeEscaped(url)
         }
@@ -140,7 +140,7 @@ final class LoopAccessLog: @unchecked Sendable {
         record: ExchangeRecord,
         user: String = "",
         reason: LocalResponseReason?,
-        fault: InvalidResponseError? = nil,
+        errorDetail: InvalidResponseError? = nil,
         failedAttempts: String = "",
         trace: TraceContext? = nil,
         pool: LoopPool?,
@@ -153,17 +153,17 @@ final class LoopAccessLog: @unchecked Sendable {
             let outcome = AccessLogOutcome(
                 user: user,
                 status: record.status,
-                callStatus: record.callStatus,
+                grpcStatus: record.grpcStatus,
                 pool: pool,
                 backend: backend,
                 reason: reason,
-                fault: fault,
+                errorDetail: errorDetail,
                 failedAttempts: failedAttempts,
                 trace: trace,
                 retries: record.retries,
                 bytes: (requestBytes, record.bytesOut),
-                sent: record.time(of: record.sent),
-                answered: record.time(of: record.answered),
+                sent: record.elapsed(of: record.sent),
+                responseStarted: record.elapsed(of: record.responseStarted),
                 total: total
             )
             self.append(line, template, outcome)
@@ -174,17 +174,17 @@ final class LoopAccessLog: @unchecked Sendable {
             line.writeEscaped(user)
             line.writeStaticString("\"")
         }
-        line.write(room: 80) { pen in
-            pen.write(",\"status\":")
-            pen.write(UInt64(record.status))
-            guard let status = record.callStatus else { return }
-            pen.write(",\"grpc_status\":")
-            pen.write(UInt64(clamping: status))
+        line.write(maxLength: 80) { writer in
+            writer.write(",\"status\":")
+            writer.write(UInt64(record.status))
+            guard let status = record.grpcStatus else { return }
+            writer.write(",\"grpc_status\":")
+            writer.write(UInt64(clamping: status))
         }
-        self.writePlace(pool: pool, backend: backend, reason: reason, to: &line)
-        if let fault {
+        self.writeUpstream(pool: pool, backend: backend, reason: reason, to: &line)
+        if let errorDetail {
             line.writeStaticString(",\"cause\":\"")
-            line.writeEscaped(fault.text)
+            line.writeEscaped(errorDetail.message)
             line.writeStaticString("\"")
         }
         self.write(failedAttempts: failedAttempts, to: &line)
@@ -202,29 +202,29 @@ final class LoopAccessLog: @unchecked Sendable {
         total: UInt64,
         to line: inout ByteBuffer
     ) {
-        line.write(room: 256) { pen in
-            pen.write(",\"retries\":")
-            pen.write(UInt64(record.retries))
-            pen.write(",\"bytes_in\":")
-            pen.write(requestBytes)
-            pen.write(",\"bytes_out\":")
-            pen.write(record.bytesOut)
-            if let sent = record.time(of: record.sent) {
-                pen.write(",\"sent_ms\":")
-                pen.write(milliseconds: sent)
+        line.write(maxLength: 256) { writer in
+            writer.write(",\"retries\":")
+            writer.write(UInt64(record.retries))
+            writer.write(",\"bytes_in\":")
+            writer.write(requestBytes)
+            writer.write(",\"bytes_out\":")
+            writer.write(record.bytesOut)
+            if let sent = record.elapsed(of: record.sent) {
+                writer.write(",\"sent_ms\":")
+                writer.write(milliseconds: sent)
             }
-            if let answered = record.time(of: record.answered) {
-                pen.write(",\"answered_ms\":")
-                pen.write(milliseconds: answered)
+            if let answered = record.elapsed(of: record.responseStarted) {
+                writer.write(",\"answered_ms\":")
+                writer.write(milliseconds: answered)
             }
-            pen.write(",\"total_ms\":")
-            pen.write(milliseconds: total)
-            pen.write("}\n")
+            writer.write(",\"total_ms\":")
+            writer.write(milliseconds: total)
+            writer.write("}\n")
         }
     }
 
     /// Writes pool and backend, and the reason if the request failed.
-    func writePlace(pool: LoopPool?, backend: SharedBackend?, reason: LocalResponseReason?, to line: inout ByteBuffer) {
+    func writeUpstream(pool: LoopPool?, backend: SharedBackend?, reason: LocalResponseReason?, to line: inout ByteBuffer) {
         if let pool {
             line.writeStaticString(",\"pool\":\"")
             line.writeEscaped(pool.settings.name)
@@ -263,23 +263,23 @@ final class LoopAccessLog: @unchecked Sendable {
         outcome: @autoclosure () -> AccessLogOutcome
     ) -> Bool {
         guard let template = self.template else { return false }
-        template.describe(&line, version: version, serverName: serverName)
+        template.captureRequest(&line, version: version, serverName: serverName)
         self.append(line, template, outcome())
         return true
     }
 
-    private func append(_ kept: ByteBuffer, _ template: AccessLogTemplate, _ outcome: AccessLogOutcome) {
-        template.finish(kept, outcome, lineMax: self.log.lineMax, into: &self.batch)
+    private func append(_ captured: ByteBuffer, _ template: AccessLogTemplate, _ outcome: AccessLogOutcome) {
+        template.finish(captured, outcome, maxLineLength: self.log.maxLineLength, into: &self.batch)
         self.lineAppended()
     }
 
     /// Appends a complete line to the batch.
     func append(_ line: ByteBuffer) {
         if self.batch.capacity < Self.batchSize { self.batch.reserveCapacity(Self.batchSize + 2_048) }
-        if line.readableBytes <= self.log.lineMax {
+        if line.readableBytes <= self.log.maxLineLength {
             line.withUnsafeReadableBytes { self.batch.append(contentsOf: $0) }
         } else {
-            self.batch += LogLineTruncator(object: Array(line.readableBytesView)).shortened(to: self.log.lineMax)
+            self.batch += LogLineTruncator(object: Array(line.readableBytesView)).truncated(to: self.log.maxLineLength)
         }
         self.lineAppended()
     }
@@ -312,10 +312,10 @@ extension RequestView {
     /// Returns a header's raw value.
     ///
     /// `name` must be lowercase.
-    func field(_ name: StaticString) -> UnsafeRawBufferPointer? {
+    func header(_ name: StaticString) -> UnsafeRawBufferPointer? {
         let lowercase = UnsafeRawBufferPointer(name)
-        return self.parser.firstField(named: lowercase, in: self.bytes).map {
-            self.parser.field($0).value.slice(of: self.bytes)
+        return self.parser.firstHeaderIndex(named: lowercase, in: self.bytes).map {
+            self.parser.header($0).value.slice(of: self.bytes)
         }
     }
 }

@@ -6,17 +6,17 @@ import NIOCore
 
 struct AccessLogs {
     /// The log of the current configuration, if any.
-    var present: AccessLog?
+    var current: AccessLog?
     /// Replaced logs that earlier exchanges may still write to.
-    var former: [AccessLog] = []
-    var toldTrouble: String?
+    var previous: [AccessLog] = []
+    var lastReportedError: String?
     /// The dropped byte count at the last warning, and its time.
-    var toldLoss: (bytes: UInt64, time: ContinuousClock.Instant)?
+    var lastReportedLoss: (bytes: UInt64, time: ContinuousClock.Instant)?
 
     /// Releases the replaced logs that are no longer in use, which closes them.
-    mutating func forgetUnused() {
-        for index in self.former.indices.reversed() where isKnownUniquelyReferenced(&self.former[index]) {
-            self.former.remove(at: index)
+    mutating func closeUnused() {
+        for index in self.previous.indices.reversed() where isKnownUniquelyReferenced(&self.previous[index]) {
+            self.previous.remove(at: index)
         }
     }
 }
@@ -29,7 +29,7 @@ struct AccessLogFailure: Error, CustomStringConvertible {
 }
 
 extension ProxyServer {
-    private static let lossInterval = Duration.seconds(10)
+    private static let dropWarningInterval = Duration.seconds(10)
 
     /// Opens a new configuration's access log.
     ///
@@ -37,33 +37,33 @@ extension ProxyServer {
     /// - Returns: A closure that switches to the log.
     /// - Throws: An error if the log cannot be opened, in which case the current one stays in use.
     package func openAccessLog(for configuration: Configuration) async throws -> @Sendable () async -> Void {
-        let present = self.accessLogs.withLockedValue { $0.present }
-        if let present, present.isFor(configuration.log) { return {} }
-        let log = AccessLog(configuration.log, former: present, counts: self.accessLogCounts)
-        if let log, log.output !== present?.output, let trouble = await log.output.opening() {
-            throw AccessLogFailure(reason: trouble)
+        let current = self.accessLogs.withLockedValue { $0.current }
+        if let current, current.matches(configuration.log) { return {} }
+        let log = AccessLog(configuration.log, previous: current, counts: self.accessLogCounts)
+        if let log, log.output !== current?.output, let problem = await log.output.waitUntilOpen() {
+            throw AccessLogFailure(reason: problem)
         }
         return { await self.use(log) }
     }
 
     private func use(_ log: AccessLog?) async {
         self.accessLogs.withLockedValue { logs in
-            if let present = logs.present { logs.former.append(present) }
-            logs.present = log
+            if let current = logs.current { logs.previous.append(current) }
+            logs.current = log
         }
-        for worker in self.workers { try? await worker.eventLoop.submit { worker.use(log) }.get() }
+        for worker in self.workers { try? await worker.eventLoop.submit { worker.setAccessLog(log) }.get() }
     }
 
     /// Reopens the access log file asynchronously, for log rotation.
     package func reopenAccessLog() {
-        self.accessLogs.withLockedValue { $0.present }?.output.reopen()
+        self.accessLogs.withLockedValue { $0.current }?.output.reopen()
     }
 
     /// Flushes every event loop's buffered lines.
     ///
     /// Call it periodically to bound their delay.
     package func flushAccessLogs() {
-        guard self.accessLogs.withLockedValue({ $0.present != nil }) else { return }
+        guard self.accessLogs.withLockedValue({ $0.current != nil }) else { return }
         for worker in self.workers {
             worker.eventLoop.execute { worker.accessLog?.flush() }
         }
@@ -72,23 +72,23 @@ extension ProxyServer {
     /// Logs access log write errors and dropped lines.
     ///
     /// Call it periodically.
-    package func reviewAccessLog() { self.reviewAccessLog(isEnd: false) }
+    package func reportAccessLogProblems() { self.reportAccessLogProblems(isEnd: false) }
 
-    private func reviewAccessLog(isEnd: Bool) {
-        let losses = self.accessLogCounts.now
-        let (trouble, isNews, lost) = self.accessLogs.withLockedValue { logs -> (String?, Bool, UInt64) in
-            logs.forgetUnused()
-            let trouble = logs.present?.output.trouble
-            defer { logs.toldTrouble = trouble }
-            let told = logs.toldLoss
-            let isDue = isEnd || told.map { .now - $0.time >= Self.lossInterval } ?? true
-            let lost = isDue ? losses.bytes - (told?.bytes ?? 0) : 0
-            if lost > 0 { logs.toldLoss = (losses.bytes, .now) }
-            return (trouble, trouble != logs.toldTrouble, lost)
+    private func reportAccessLogProblems(isEnd: Bool) {
+        let losses = self.accessLogCounts.current
+        let (problem, hasChanged, lost) = self.accessLogs.withLockedValue { logs -> (String?, Bool, UInt64) in
+            logs.closeUnused()
+            let problem = logs.current?.output.errorMessage
+            defer { logs.lastReportedError = problem }
+            let reported = logs.lastReportedLoss
+            let isDue = isEnd || reported.map { .now - $0.time >= Self.dropWarningInterval } ?? true
+            let lost = isDue ? losses.bytes - (reported?.bytes ?? 0) : 0
+            if lost > 0 { logs.lastReportedLoss = (losses.bytes, .now) }
+            return (problem, problem != logs.lastReportedError, lost)
         }
-        if isNews, let trouble {
-            self.logger.error("cannot write access log", metadata: ["reason": "\(trouble)"])
-        } else if isNews {
+        if hasChanged, let problem {
+            self.logger.error("cannot write access log", metadata: ["reason": "\(problem)"])
+        } else if hasChanged {
             self.logger.notice("access log recovered")
         }
         if lost > 0 {
@@ -101,8 +101,8 @@ extension ProxyServer {
 
     /// Flushes and closes all access logs.
     func closeAccessLogs() async {
-        let logs = self.accessLogs.withLockedValue { $0.former + [$0.present].compactMap(\.self) }
+        let logs = self.accessLogs.withLockedValue { $0.previous + [$0.current].compactMap(\.self) }
         for log in logs { await log.output.close() }
-        self.reviewAccessLog(isEnd: true)
+        self.reportAccessLogProblems(isEnd: true)
     }
 }

@@ -12,8 +12,8 @@ package struct WorkerFactory: Sendable {
     /// - Parameter count: The number of event loops.
     /// - Returns: The factory.
     package static func threads(_ count: Int) -> Self {
-        Self { log, answers, random in
-            try Worker.start(count: count, log: log, answers: answers, random: &random)
+        Self { log, errorResponses, random in
+            try Worker.start(count: count, log: log, errorResponses: errorResponses, random: &random)
         }
     }
 }
@@ -25,7 +25,7 @@ extension Worker {
     static func start(
         count: Int,
         log: AccessLog?,
-        answers: ErrorResponseWriter,
+        errorResponses: ErrorResponseWriter,
         random: inout FastGenerator
     ) throws -> [Worker] {
         var workers: [Worker] = []
@@ -38,7 +38,7 @@ extension Worker {
                         eventLoop: datagrams.loop,
                         seed: random.next(),
                         accessLog: log.map { LoopAccessLog($0) },
-                        answers: answers,
+                        errorResponses: errorResponses,
                         datagrams: datagrams
                     )
                 )

@@ -25,13 +25,13 @@ final class Worker: @unchecked Sendable {
     var random: FastGenerator
     var buffers = BufferPool()
     /// Buffers for response heads and small bodies.
-    var answerBuffers = BufferRing()
+    var responseBuffers = BufferRing()
     private(set) var pools: [LoopPool] = []
     private var poolsByShared: [ObjectIdentifier: LoopPool] = [:]
     private(set) var listeners: [LoopListener] = []
     /// The access log for new exchanges, if any.
     private(set) var accessLog: LoopAccessLog?
-    let answers: ErrorResponseWriter
+    let errorResponses: ErrorResponseWriter
     let files = PerIterationFileCache()
     let requests = RequestRecorder()
     var spans = LoopSpans()
@@ -59,7 +59,7 @@ final class Worker: @unchecked Sendable {
     /// HTTP/2 and HTTP/3 abuse that has not been logged yet.
     var abuses = AbuseLogBuffer()
     /// TCP and UDP limit rejections that have not been logged yet.
-    var refused = RejectedClientLog()
+    var rejectedClients = RejectedClientLog()
     /// The streams of tcp listeners.
     let streams = TCPStreamList()
     /// The number of exchanges and streams in progress.
@@ -67,16 +67,16 @@ final class Worker: @unchecked Sendable {
     /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
     var extraConnections = 0
     /// Whether another extra connection would leave enough descriptors for clients.
-    var mayKeepExtra: Bool { self.extraConnections < self.clients.slots.room / self.loopCount }
+    var mayKeepExtra: Bool { self.extraConnections < self.clients.slots.available / self.loopCount }
     /// The request bytes buffered on this loop, such as for body routing and mirroring.
-    var heldBytes = 0 { didSet { self.held.change(by: self.heldBytes - oldValue) } }
+    var bufferedBytes = 0 { didSet { self.bufferBudget.change(by: self.bufferedBytes - oldValue) } }
     /// The total across all event loops.
-    private(set) var held = RequestBufferBudget()
+    private(set) var bufferBudget = RequestBufferBudget()
     /// Beyond this limit, mirroring stops and requests that need more buffering for routing get 503.
-    private static let heldBytesMax = 64 << 20
-    var mayHold: Bool { self.heldBytes < Self.heldBytesMax }
+    private static let maxBufferedBytes = 64 << 20
+    var canBuffer: Bool { self.bufferedBytes < Self.maxBufferedBytes }
     /// Whether bodies that could be streamed may be buffered.
-    var mayGather: Bool { self.mayHold && self.held.hasRoom }
+    var canBufferOptionally: Bool { self.canBuffer && self.bufferBudget.hasRoom }
     private(set) lazy var compression = CompressionScheduler(eventLoop: self.eventLoop)
     private var peers: [Worker] = []
     private var clock = WallClock()
@@ -86,7 +86,7 @@ final class Worker: @unchecked Sendable {
         eventLoop: any EventLoop,
         seed: UInt64,
         accessLog: LoopAccessLog?,
-        answers: ErrorResponseWriter,
+        errorResponses: ErrorResponseWriter,
         datagrams: LoopDatagrams? = nil,
         clock: LoopClock = LoopClock(),
         connector: Connector = Connector()
@@ -98,14 +98,14 @@ final class Worker: @unchecked Sendable {
         self.timers = TimerWheel(eventLoop: eventLoop, clock: clock)
         self.random = FastGenerator(seed: seed)
         self.accessLog = accessLog
-        self.answers = answers
+        self.errorResponses = errorResponses
         self.datagrams = datagrams
     }
 
     /// Sets the list of all workers, by index, so that this one can wake requests queued on the others.
-    func meet(_ peers: [Worker]) {
+    func setPeers(_ peers: [Worker]) {
         self.peers = peers
-        if let first = peers.first { self.held = first.held }
+        if let first = peers.first { self.bufferBudget = first.bufferBudget }
     }
 
     /// The monotonic time in nanoseconds.
@@ -147,10 +147,10 @@ final class Worker: @unchecked Sendable {
             listener.pools = listener.pools.map { new[$0.settings.name] ?? $0 }
         }
         for (name, pool) in old { pool.retire(successor: new[name]) }
-        for pool in new.values { pool.leaveDeadBackends() }
+        for pool in new.values { pool.failOverFromDownBackends() }
         if !old.isEmpty { self.streams.apply(new) }
         let filePools = Array(self.pools.prefix { $0.shared.pool.origin == nil })
-        for listener in self.listeners { listener.streamCounters.keep(filePools) }
+        for listener in self.listeners { listener.streamCounters.prune(filePools) }
     }
 
     /// Nil for a pool that a reload has replaced.
@@ -158,7 +158,7 @@ final class Worker: @unchecked Sendable {
 
     func add(_ listener: LoopListener) {
         listener.pools = self.pools
-        listener.takeMaps(budget: self.scanBudget)
+        listener.loadMaps(budget: self.scanBudget)
         self.listeners.append(listener)
     }
 
@@ -174,8 +174,8 @@ final class Worker: @unchecked Sendable {
             // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
             if (listener.settings.streamRouter == nil) != (new.streamRouter == nil) { listener.trustGeneration &+= 1 }
             listener.settings = new
-            listener.takeMaps(budget: self.scanBudget)
-            listener.renewTrust()
+            listener.loadMaps(budget: self.scanBudget)
+            listener.updateClientTrust()
             listener.pools = self.pools
         }
         self.listeners.removeAll { $0.isRemoved && $0.metrics.connections == 0 }
@@ -184,42 +184,42 @@ final class Worker: @unchecked Sendable {
     /// Switches to another access log.
     ///
     /// Exchanges in progress finish in the old one.
-    func use(_ log: AccessLog?) {
-        let former = self.accessLog
-        guard former?.log !== log else { return }
+    func setAccessLog(_ log: AccessLog?) {
+        let previous = self.accessLog
+        guard previous?.log !== log else { return }
         self.accessLog = log.map { LoopAccessLog($0) }
-        guard let former else { return }
-        former.retire()
+        guard let previous else { return }
+        previous.retire()
         var connection = self.connections
         while let current = connection {
             connection = current.nextConnection
             guard let exchange = current.exchange, exchange.logLine != nil else { continue }
-            let extras = exchange.useExtras()
-            extras.accessLog = extras.accessLog ?? former
+            let extras = exchange.ensureExtras()
+            extras.accessLog = extras.accessLog ?? previous
         }
     }
 
     /// Updates client CA trust and retires the given pools' connections after certificate files change.
     func certificatesChanged(of pools: [BackendTLS]) {
-        for listener in self.listeners { listener.renewTrust() }
+        for listener in self.listeners { listener.updateClientTrust() }
         guard !pools.isEmpty else { return }
-        for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.renewConnections() }
+        for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.invalidateConnections() }
     }
 
     /// Retires connections to a backend's old address after it changes.
     func backendMoved(_ backend: SharedBackend, of shared: SharedPool) {
         self.datagrams?.backendMoved(backend, now: self.now)
         guard let pool = self.pool(of: shared) else { return }
-        for own in pool.usedBackends where own.shared === backend { pool.renewConnections(to: own) }
+        for loopBackend in pool.usedBackends where loopBackend.shared === backend { pool.invalidateConnections(to: loopBackend) }
     }
 
     /// Closes a backend's idle connections and returns their number.
-    func closeKept(to backend: SharedBackend, of shared: SharedPool) -> Int {
+    func closeIdleConnections(to backend: SharedBackend, of shared: SharedPool) -> Int {
         guard let pool = self.pool(of: shared), !pool.settings.isHTTP2,
-            let own = pool.backends.first(where: { $0.shared === backend })
+            let loopBackend = pool.backends.first(where: { $0.shared === backend })
         else { return 0 }
-        let count = own.idle.count + own.idleMirrors.count
-        pool.dropIdle(own)
+        let count = loopBackend.idle.count + loopBackend.idleMirrors.count
+        pool.closeIdle(loopBackend)
         return count
     }
 
@@ -229,22 +229,22 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Dispatches a pool's queued requests if it has capacity.
-    func offerRoom(in shared: SharedPool) {
-        self.pool(of: shared)?.offerRoom()
+    func dispatchQueued(in shared: SharedPool) {
+        self.pool(of: shared)?.dispatchQueued()
     }
 
     /// Lets another loop offer free slots to its waiting requests.
     func wakeWaiting(_ shared: SharedPool, loop: Int) {
         let other = self.peers[loop]
-        other.eventLoop.execute { other.pool(of: shared)?.serveOrPassOn() }
+        other.eventLoop.execute { other.pool(of: shared)?.serveQueueOrWakePeer() }
     }
 
     /// Notifies a source at the end of the current event loop iteration.
-    func tellAtTurnEnd(_ source: SocketSource) {
+    func notifyAtIterationEnd(_ source: SocketSource) {
         guard let loop = self.datagrams?.loop else {
-            return self.eventLoop.assumeIsolated().execute { source.turnEnded() }
+            return self.eventLoop.assumeIsolated().execute { source.iterationEnded() }
         }
-        loop.keepForThisTurn(source)
+        loop.retainForIteration(source)
     }
 
     /// Resumes a source once the current call stack has unwound.
@@ -252,7 +252,7 @@ final class Worker: @unchecked Sendable {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.becameReady([], now: self.now) }
         }
-        loop.continueSoon(source)
+        loop.resumeSoon(source)
     }
 
     /// Returns the `Date` value for a local response.
@@ -294,7 +294,7 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Returns a finished exchange to the pool for immediate reuse.
-    func giveBack(_ exchange: Exchange) {
+    func recycle(_ exchange: Exchange) {
         if self.spareExchanges.count < BufferPool.spareMax { self.spareExchanges.append(exchange) }
     }
 
@@ -310,7 +310,7 @@ final class Worker: @unchecked Sendable {
 
     private func connectionOpened() {
         self.connectionCount += 1
-        self.clients.slots.acquireAnyway()
+        self.clients.slots.forceAcquire()
     }
 
     private func connectionClosed() {
@@ -328,30 +328,30 @@ final class Worker: @unchecked Sendable {
     /// Closes client connections that have been idle for the given nanoseconds.
     ///
     /// Such a client is unlikely to be sending a request at this moment.
-    func closeQuietConnections(quiet: UInt64, now: UInt64) {
+    func closeIdleClients(idleFor: UInt64, now: UInt64) {
         var connection = self.connections
         while let current = connection {
             connection = current.nextConnection
-            current.closeIfQuiet(for: quiet, now: now)
+            current.closeIfIdle(for: idleFor, now: now)
         }
-        for connection in Array(self.multiplexed.values) { connection.closeIfQuiet(for: quiet, now: now) }
+        for connection in Array(self.multiplexed.values) { connection.closeIfIdle(for: idleFor, now: now) }
     }
 
     /// Fails over the exchanges still awaiting a response from a backend that is down, and closes its tunnels.
-    func moveExchanges(from backend: LoopBackend, of pool: LoopPool) {
+    func failOverExchanges(from backend: LoopBackend, of pool: LoopPool) {
         let now = self.now
         // Compare the shared state: a tunnel from before a reload has a different object for the same backend.
         let down = backend.shared
         // Collect first, since failing over one exchange may remove others from the list.
-        var concerned: [ClientConnection] = []
+        var affected: [ClientConnection] = []
         var connection = self.connections
         while let current = connection {
             connection = current.nextConnection
-            if current.exchange?.isInFlight(at: down) == true { concerned.append(current) }
+            if current.exchange?.isInFlight(at: down) == true { affected.append(current) }
         }
-        for connection in concerned {
+        for connection in affected {
             guard let exchange = connection.exchange, exchange.isInFlight(at: down) else { continue }
-            exchange.proceed(Failover.backendWentDown(exchange, backend, of: pool, now: now), now: now)
+            exchange.perform(Failover.backendWentDown(exchange, backend, of: pool, now: now), now: now)
         }
     }
 
@@ -367,8 +367,8 @@ final class Worker: @unchecked Sendable {
         self.streams.endAll()
         self.datagrams?.stop(now: self.now)
         // Log the sessions that were just ended.
-        self.datagrams?.loop.endTurn()
-        for pool in self.pools { pool.dropAllIdle() }
+        self.datagrams?.loop.endIteration()
+        for pool in self.pools { pool.closeAllIdle() }
         self.accessLog?.flush()
         self.spans.flush()
         self.timers.stop()

@@ -23,7 +23,7 @@ final class WatchedMap: WatchedFiles {
     func load() throws { try self.table.load() }
 
     /// Whether this file backs the given table of a map.
-    func isMade(of source: ValueMap.Table, _ map: ValueMap) -> Bool {
+    func isLoaded(from source: ValueMap.Table, _ map: ValueMap) -> Bool {
         self.source == source && self.ignoresCase == map.ignoresCase
     }
 }
@@ -32,19 +32,19 @@ final class WatchedMap: WatchedFiles {
 final class MapLoader: Sendable {
     private struct State {
         var files: [WatchedMap] = []
-        var present: CompiledMaps?
+        var current: CompiledMaps?
     }
 
     private let state = NIOLockedValueBox(State())
 
     /// The maps of the configuration that was read last; nil without any.
-    var present: CompiledMaps? { self.state.withLockedValue { $0.present } }
+    var current: CompiledMaps? { self.state.withLockedValue { $0.current } }
 
     /// Builds the maps of a new configuration.
     ///
     /// Blocks on file I/O. Files shared with the previous configuration are read only if they have changed.
     func read(_ configuration: Configuration) throws {
-        defer { ValidatedMapCache.shared.forget() }
+        defer { ValidatedMapCache.shared.removeAll() }
         var files = self.state.withLockedValue { $0.files }
         for file in files { _ = file.refresh() }
         let maps = try configuration.maps.compactMap { map in
@@ -52,20 +52,20 @@ final class MapLoader: Sendable {
                 guard case .file(let path) = source.source else {
                     return try MapTable(source, ignoresCase: map.ignoresCase)
                 }
-                if let same = files.first(where: { $0.isMade(of: source, map) }) { return same.table }
+                if let same = files.first(where: { $0.isLoaded(from: source, map) }) { return same.table }
                 files.append(try WatchedMap(source, path: path, ignoresCase: map.ignoresCase))
                 return files[files.count - 1].table
             }
             return CompiledMap(map, tables: tables)
         }
-        self.state.withLockedValue { $0 = State(files: files, present: CompiledMaps(maps)) }
+        self.state.withLockedValue { $0 = State(files: files, current: CompiledMaps(maps)) }
     }
 
     /// Stops watching the files that the active configuration does not use.
-    func keep(_ configuration: Configuration) {
+    func removeUnusedFiles(_ configuration: Configuration) {
         self.state.withLockedValue { state in
             state.files.removeAll { file in
-                !configuration.maps.contains { map in map.tables.contains { file.isMade(of: $0, map) } }
+                !configuration.maps.contains { map in map.tables.contains { file.isLoaded(from: $0, map) } }
             }
         }
     }
@@ -78,8 +78,8 @@ final class MapLoader: Sendable {
             var metadata: Logger.Metadata = ["file": "\(file.table.path ?? "")"]
             switch file.refresh() {
             case .none: break
-            case .taken: logger.notice("map reloaded", metadata: metadata)
-            case .refused(let reason):
+            case .reloaded: logger.notice("map reloaded", metadata: metadata)
+            case .rejected(let reason):
                 metadata["reason"] = "\(reason)"
                 logger.error("failed to reload map; keeping the previous one", metadata: metadata)
             }

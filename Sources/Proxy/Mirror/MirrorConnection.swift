@@ -9,11 +9,11 @@ import Routing
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class MirrorConnection: TimedObject, @unchecked Sendable {
-    private static let headLimits = HeadLimits(headerSize: 65_536, headerFields: 200)
+    private static let headLimits = HeadLimits(headerSize: 65_536, headerCount: 200)
 
     /// Keeps the unowned sender alive while requests are in flight.
     private let pool: LoopPool
-    private unowned(unsafe) let lane: MirrorSender
+    private unowned(unsafe) let connectionPool: MirrorSender
     let backend: LoopBackend
     /// The backend's generation when the connection was made.
     let generation: UInt32
@@ -28,7 +28,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     /// Whether the TLS handshake is still to come.
     private var awaitsHandshake = false
     /// A more precise connect error than the close reports, if any.
-    private var fault: (any Error)?
+    private var connectError: (any Error)?
     /// Whether the connection has been used before, and so may be stale.
     private var isReused = false
     /// Buffered response bytes.
@@ -39,8 +39,8 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private var status: Int?
     private var keepsAlive = false
 
-    init(lane: MirrorSender, request: consuming MirrorRequest) {
-        self.lane = lane
+    init(connectionPool: MirrorSender, request: consuming MirrorRequest) {
+        self.connectionPool = connectionPool
         self.pool = request.lease.pool
         self.backend = request.lease.backend
         self.generation = request.lease.backend.generation
@@ -59,7 +59,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.round = round
         self.awaitsHandshake = tls != nil
         worker.timers.set(self, now: worker.now, after: round.timeout)
-        let header = self.request?.announcement
+        let header = self.request?.proxyHeader
         let connection = worker.connector.connect(to: round.address, by: tls, after: header, for: worker)
         self.use(connection)
         // With TLS the header was sent before the handshake.
@@ -68,13 +68,13 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
 
     private func use(_ connection: Connection) {
         self.connection = connection
-        connection.user = self
+        connection.delegate = self
     }
 
     private func connectFailed(_ error: any Error) {
         if LocalResponseReason(connectError: error) == .resourcesExhausted, let request = self.request.take() {
             // The node's own lack of resources says nothing about the backend.
-            self.lane.drop(request)
+            self.connectionPool.drop(request)
             return
         }
         self.pool.shared.tls?.handshakeFailed(error, at: self.backend.shared.name, host: self.host)
@@ -96,12 +96,12 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
 
     override func deadlineReached(now: UInt64) {
         guard self.round == nil else {
-            self.fault = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: self.round?.timeout ?? 0)))
+            self.connectError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: self.round?.timeout ?? 0)))
             self.connection?.close(isOrderly: false)
             return
         }
         // Finish first, or the close of a reused connection would be treated as stale and retried.
-        self.finish(.failed(.late))
+        self.finish(.failed(.timeout))
         self.close()
     }
 
@@ -115,7 +115,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         while self.bytes.readableBytes > 0 {
             let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadParseResult in
                 guard self.progress.mayBeComplete(raw, limits: Self.headLimits) else { return .incomplete }
-                return parser.parseAnswer(raw, limits: Self.headLimits, requestMethod: self.request?.method ?? .get)
+                return parser.parseResponseWithFallback(raw, limits: Self.headLimits, requestMethod: self.request?.method ?? .get)
             }
             switch outcome {
             case .incomplete: return true
@@ -134,11 +134,11 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         return true
     }
 
-    private func answered(isClean: Bool) {
-        let mayStay = self.keepsAlive && isClean && self.request?.logsInConnection != true
+    private func responseCompleted(isClean: Bool) {
+        let isReusable = self.keepsAlive && isClean && self.request?.usesConnectionAuth != true
         self.finish(self.outcome)
         self.isReused = true
-        guard mayStay, self.lane.keep(self) else {
+        guard isReusable, self.connectionPool.addIdle(self) else {
             self.close()
             return
         }
@@ -147,23 +147,23 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     }
 
     /// Handles the close, completing or retrying any request in flight.
-    private func ended() {
+    private func handleClose() {
         guard self.request != nil else {
-            self.lane.removeIdle(self)
+            self.connectionPool.removeIdle(self)
             return
         }
         if let body = self.body {
             self.finish(body.endsByClosing ? self.outcome : .failed(.connection(.responseIncomplete)))
         } else if self.isReused, self.bytes.readableBytes == 0 {
             // A stale keep-alive connection is not a backend failure.
-            if let request = self.request.take() { self.lane.repeatStale(request) }
+            if let request = self.request.take() { self.connectionPool.retryStale(request) }
         } else {
             self.finish(.failed(.connection(.connectionTerminated)))
         }
     }
 
     /// The outcome of a complete response.
-    private var outcome: MirrorOutcome { self.status.map { .answered($0) } ?? .failed(.invalid) }
+    private var outcome: MirrorOutcome { self.status.map { .responded($0) } ?? .failed(.invalid) }
 
     private func finish(_ outcome: MirrorOutcome) {
         guard let request = self.request.take() else { return }
@@ -171,8 +171,8 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.status = nil
         self.bytes = ByteBuffer()
         self.progress.reset()
-        if case .answered(let status) = outcome { self.pool.metrics.countResponse(status: status) }
-        self.lane.ended(request, outcome)
+        if case .responded(let status) = outcome { self.pool.metrics.countResponse(status: status) }
+        self.connectionPool.requestEnded(request, outcome)
     }
 }
 
@@ -188,15 +188,15 @@ extension MirrorConnection: ConnectionDelegate {
         }
     }
 
-    func secured(_ agreed: String?) {
+    func tlsEstablished(_ agreed: String?) {
         self.awaitsHandshake = false
-        guard agreed == "h2", let lane = self.pool.http2, let connection = self.connection else {
+        guard agreed == "h2", let connectionPool = self.pool.http2, let connection = self.connection else {
             self.write(now: self.pool.worker.now)
             return
         }
         self.connection = nil
-        connection.user = nil
-        lane.adopt(connection, backend: self.backend, for: self)
+        connection.delegate = nil
+        connectionPool.adopt(connection, backend: self.backend, for: self)
     }
 
     func received(_ bytes: ByteBuffer) {
@@ -218,8 +218,8 @@ extension MirrorConnection: ConnectionDelegate {
         self.bytes = ByteBuffer()
         switch self.body?.isComplete == true ? .complete : self.body?.read(&rest, as: .plain, emit: { _ in }) {
         case .complete:
-            let isClean = rest.readableBytes == 0 && self.body?.isLoose != true
-            self.answered(isClean: isClean)
+            let isClean = rest.readableBytes == 0 && self.body?.isAmbiguous != true
+            self.responseCompleted(isClean: isClean)
         case .needsMore: self.bytes = rest
         case .failed, nil:
             self.finish(.failed(.invalid))
@@ -235,12 +235,12 @@ extension MirrorConnection: ConnectionDelegate {
         self.connection = nil
         self.pool.worker.timers.remove(self)
         guard let round = self.round.take() else {
-            self.ended()
+            self.handleClose()
             return
         }
-        switch round.failed(self.fault ?? error ?? ChannelError.eof, now: self.pool.worker.now) {
-        case .next(let rest): if let request = self.takeRequest() { self.lane.connect(rest, request) }
-        case .over(let reason): self.connectFailed(reason)
+        switch round.failed(self.connectError ?? error ?? ChannelError.eof, now: self.pool.worker.now) {
+        case .next(let rest): if let request = self.takeRequest() { self.connectionPool.connect(rest, request) }
+        case .exhausted(let reason): self.connectFailed(reason)
         }
     }
 }
@@ -253,8 +253,8 @@ extension MirrorConnection: StreamOwner {
     }
 
     func streamFailed(_ error: any Error) {
-        if self.pool.settings.agreesOnProtocol, case HTTP2BackendError.otherProtocol = error {
-            if let request = self.takeRequest() { self.lane.connect(request) }
+        if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.otherProtocol = error {
+            if let request = self.takeRequest() { self.connectionPool.connect(request) }
         } else {
             self.connectFailed(error)
         }

@@ -14,9 +14,9 @@ struct MirrorCopy {
     let key: UInt64
     let client: IPAddress?
     /// The PROXY header that names the original client, if the pool needs one.
-    var announcement: ByteBuffer?
+    var proxyHeader: ByteBuffer?
     /// Whether the request uses connection-based authentication, such as NTLM.
-    var logsInConnection = false
+    var usesConnectionAuth = false
     /// The body so far, with its framing.
     private(set) var body = ByteBuffer()
 
@@ -29,15 +29,15 @@ struct MirrorCopy {
         self.client = client
     }
 
-    var heldBytes: Int { self.head.readableBytes + self.body.readableBytes }
+    var bufferedBytes: Int { self.head.readableBytes + self.body.readableBytes }
 
     /// Replaces the head before the body begins.
     mutating func changeHead(_ change: (ByteBuffer) -> ByteBuffer) { self.head = change(self.head) }
 
     /// Appends a body chunk, or returns false if that would exceed the limit.
-    mutating func append(_ piece: ByteBuffer) -> Bool {
-        guard self.body.readableBytes + piece.readableBytes <= self.limit else { return false }
-        self.body.writeImmutableBuffer(piece)
+    mutating func append(_ chunk: ByteBuffer) -> Bool {
+        guard self.body.readableBytes + chunk.readableBytes <= self.limit else { return false }
+        self.body.writeImmutableBuffer(chunk)
         return true
     }
 }

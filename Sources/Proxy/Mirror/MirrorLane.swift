@@ -13,7 +13,7 @@ import Routing
 /// block a client. Confined to its event loop.
 final class MirrorSender {
     /// The concurrency limit, which allows 12,800 requests per second per event loop at 10 ms each.
-    static let inFlightMax = 128
+    static let maxInFlight = 128
 
     /// The mirror pool, which owns this sender.
     unowned(unsafe) let pool: LoopPool
@@ -25,10 +25,10 @@ final class MirrorSender {
     ///
     /// Its bytes count toward the event loop's buffer limit until it ends.
     func send(_ copy: MirrorCopy, now: UInt64) {
-        guard self.inFlight < Self.inFlightMax, !self.pool.isRetired,
+        guard self.inFlight < Self.maxInFlight, !self.pool.isRetired,
             case .backend(let lease) = self.pool.acquire(key: copy.key, tried: TriedBackends(), now: now)
         else {
-            self.pool.worker.heldBytes -= copy.heldBytes
+            self.pool.worker.bufferedBytes -= copy.bufferedBytes
             self.pool.metrics.mirrorsDropped &+= 1
             return
         }
@@ -46,14 +46,14 @@ final class MirrorSender {
 
     /// Opens a connection to the request's leased backend.
     func connect(_ request: consuming MirrorRequest) {
-        if let lane = self.pool.lane(to: request.lease.backend) {
-            self.openStream(lane, request)
+        if let connectionPool = self.pool.connectionPool(to: request.lease.backend) {
+            self.openStream(connectionPool, request)
             return
         }
         let backend = request.lease.backend
         let round = AddressFailover(backend.shared, timeout: self.pool.settings.connectTimeout, now: self.pool.worker.now)
         guard let round else {
-            self.ended(request, .failed(.connection(.backendUnreachable)))
+            self.requestEnded(request, .failed(.connection(.backendUnreachable)))
             return
         }
         backend.counts.connects &+= 1
@@ -66,60 +66,60 @@ final class MirrorSender {
         if let tls = self.pool.shared.tls {
             let host = self.pool.requestedHost(of: request.bytes)
             guard let handler = try? tls.handler(for: request.lease.backend.shared.endpoint, host: host) else {
-                self.ended(request, .failed(.connection(.backendUnreachable)))
+                self.requestEnded(request, .failed(.connection(.backendUnreachable)))
                 return
             }
             secured = TLSConnectionState(handler)
         }
-        MirrorConnection(lane: self, request: request).connect(round, by: secured)
+        MirrorConnection(connectionPool: self, request: request).connect(round, by: secured)
     }
 
-    private func openStream(_ lane: HTTP2ConnectionPool, _ request: consuming MirrorRequest) {
-        let connection = MirrorConnection(lane: self, request: request)
-        let isOpening = lane.open(backend: connection.backend, for: connection)
+    private func openStream(_ connectionPool: HTTP2ConnectionPool, _ request: consuming MirrorRequest) {
+        let connection = MirrorConnection(connectionPool: self, request: request)
+        let isOpening = connectionPool.open(backend: connection.backend, for: connection)
         guard !isOpening, let request = connection.takeRequest() else { return }
-        self.ended(request, .failed(.connection(.backendUnreachable)))
+        self.requestEnded(request, .failed(.connection(.backendUnreachable)))
     }
 
     /// Records the outcome of a mirrored request.
-    func ended(_ request: consuming MirrorRequest, _ outcome: MirrorOutcome) {
-        self.forget(request)
+    func requestEnded(_ request: consuming MirrorRequest, _ outcome: MirrorOutcome) {
+        self.release(request)
         let backend = request.lease.backend
         let failure: BackendFailure
         switch outcome {
-        case .answered(let status) where status < 500:
+        case .responded(let status) where status < 500:
             self.pool.recordSuccess(backend: backend)
             return
-        case .answered(let status): failure = .status(status)
+        case .responded(let status): failure = .status(status)
         case .failed(let reason): failure = reason
         }
-        let mark = RequestFingerprint.make(client: request.client, head: request.bytes)
-        self.pool.recordFailure(failure, backend: backend, of: mark)
+        let fingerprint = RequestFingerprint.make(client: request.client, head: request.bytes)
+        self.pool.recordFailure(failure, backend: backend, of: fingerprint)
     }
 
     /// Retries an idempotent request whose reused connection closed before any response.
-    func repeatStale(_ request: consuming MirrorRequest) {
+    func retryStale(_ request: consuming MirrorRequest) {
         if request.method.isIdempotent { self.connect(request) } else { self.drop(request) }
     }
 
     /// Drops a request that got no response.
     func drop(_ request: consuming MirrorRequest) {
-        self.forget(request)
+        self.release(request)
         self.pool.metrics.mirrorsDropped &+= 1
     }
 
-    private func forget(_ request: borrowing MirrorRequest) {
+    private func release(_ request: borrowing MirrorRequest) {
         self.inFlight -= 1
-        self.pool.worker.heldBytes -= request.bytes.readableBytes
+        self.pool.worker.bufferedBytes -= request.bytes.readableBytes
     }
 
     /// Pools a connection.
     ///
     /// Returns false if the pool is full or the connection is dedicated to one client or host.
-    func keep(_ connection: MirrorConnection) -> Bool {
+    func addIdle(_ connection: MirrorConnection) -> Bool {
         let backend = connection.backend
-        guard !self.pool.settings.keepsApart, connection.generation == backend.generation,
-            self.pool.mayKeep(backend: backend), backend.idleMirrors.count < self.pool.settings.keepalive
+        guard !self.pool.settings.partitionsConnections, connection.generation == backend.generation,
+            self.pool.allowsKeepAlive(backend: backend), backend.idleMirrors.count < self.pool.settings.keepalive
         else { return false }
         backend.idleMirrors.append(connection)
         return true
@@ -131,7 +131,7 @@ final class MirrorSender {
     }
 
     /// Closes a backend's idle mirror connections.
-    func dropIdle(_ backend: LoopBackend) {
+    func closeIdle(_ backend: LoopBackend) {
         let connections = backend.idleMirrors
         backend.idleMirrors = []
         for connection in connections { connection.close() }
@@ -140,7 +140,7 @@ final class MirrorSender {
 
 /// The outcome of a mirrored request.
 enum MirrorOutcome {
-    case answered(Int)
+    case responded(Int)
     case failed(BackendFailure)
 }
 
@@ -151,9 +151,9 @@ struct MirrorRequest: ~Copyable {
     /// The client whose request is copied.
     let client: IPAddress?
     /// The PROXY header, if any, which makes the connection single-use.
-    let announcement: ByteBuffer?
+    let proxyHeader: ByteBuffer?
     /// Whether the request uses connection-based authentication, which makes the connection single-use.
-    let logsInConnection: Bool
+    let usesConnectionAuth: Bool
     let lease: Lease
 
     init(_ copy: MirrorCopy, _ lease: consuming Lease) {
@@ -162,8 +162,8 @@ struct MirrorRequest: ~Copyable {
         self.bytes = bytes
         self.method = copy.method
         self.client = copy.client
-        self.announcement = copy.announcement
-        self.logsInConnection = copy.logsInConnection
+        self.proxyHeader = copy.proxyHeader
+        self.usesConnectionAuth = copy.usesConnectionAuth
         self.lease = lease
     }
 }

@@ -10,7 +10,7 @@ struct GoAwayStateMachine {
         /// The first GOAWAY was sent; requests in transit are still served.
         ///
         /// Can transition to ``refusing``.
-        case announced
+        case goAwaySent
         /// The final GOAWAY was sent; the connection ends after the last response.
         ///
         /// Can transition to ``ending``.
@@ -24,11 +24,11 @@ struct GoAwayStateMachine {
         /// Wait for a request, until the idle timeout.
         case awaitRequest
         /// Cancel the idle timeout, since requests have their own deadlines.
-        case stopWaiting
+        case cancelIdleTimer
         /// Send the first GOAWAY, and wait for requests in transit.
-        case announceEnd
+        case sendGoAway
         /// Send the final GOAWAY with the last accepted stream ID.
-        case refuse
+        case sendFinalGoAway
         /// End the session, and close the connection when all is written.
         case end
         case close
@@ -37,16 +37,16 @@ struct GoAwayStateMachine {
     /// Nanoseconds between the two GOAWAY frames.
     ///
     /// It matches the idle time after which draining HTTP/1.1 connections close.
-    static let announcedTime: UInt64 = 1_000_000_000
+    static let goAwayGracePeriod: UInt64 = 1_000_000_000
 
     private(set) var state = State.serving
     private(set) var streams = 0
 
-    var takesStreams: Bool { self.state == .serving || self.state == .announced }
+    var acceptsStreams: Bool { self.state == .serving || self.state == .goAwaySent }
 
     mutating func streamBegan() -> Action {
         self.streams += 1
-        return self.streams == 1 && self.state == .serving ? .stopWaiting : .none
+        return self.streams == 1 && self.state == .serving ? .cancelIdleTimer : .none
     }
 
     mutating func streamEnded() -> Action {
@@ -57,22 +57,22 @@ struct GoAwayStateMachine {
         case .refusing:
             self.state = .ending
             return .end
-        case .announced, .ending: return .none
+        case .goAwaySent, .ending: return .none
         }
     }
 
     /// Starts a graceful shutdown.
     mutating func drain() -> Action {
         guard self.state == .serving else { return .none }
-        self.state = .announced
-        return .announceEnd
+        self.state = .goAwaySent
+        return .sendGoAway
     }
 
     /// Stops accepting streams, and ends the connection if it has none.
-    mutating func refuse() -> Action {
-        guard self.state == .serving || self.state == .announced else { return .none }
+    mutating func refuseNewStreams() -> Action {
+        guard self.state == .serving || self.state == .goAwaySent else { return .none }
         self.state = self.streams == 0 ? .ending : .refusing
-        return self.streams == 0 ? .end : .refuse
+        return self.streams == 0 ? .end : .sendFinalGoAway
     }
 
     /// Handles the client's half-close.
@@ -92,7 +92,7 @@ struct GoAwayStateMachine {
 
     mutating func deadlinePassed() -> Action {
         switch self.state {
-        case .serving, .announced: return self.refuse()
+        case .serving, .goAwaySent: return self.refuseNewStreams()
         case .refusing: return .none
         case .ending: return .close
         }

@@ -4,7 +4,7 @@ import HTTPWire
 protocol MultiplexedClientConnection: MultiplexedConnection {
     var peer: StreamPeer { get }
     /// The address that the client connected to; nil for a Unix socket.
-    var localPlace: ProxyProtocolHeader.AddressAndPort? { get }
+    var localEndpoint: ProxyProtocolHeader.AddressAndPort? { get }
 
     func streamBegan(_ stream: DownstreamStream)
     func streamEnded(_ stream: DownstreamStream)
@@ -14,7 +14,7 @@ protocol MultiplexedClientConnection: MultiplexedConnection {
     /// Starts a graceful shutdown.
     func drain()
     /// Ends the connection if it has had no request for a while.
-    func closeIfQuiet(for quiet: UInt64, now: UInt64)
+    func closeIfIdle(for quiet: UInt64, now: UInt64)
     /// Closes the connection immediately, aborting all streams.
     func closeNow()
 }
@@ -32,7 +32,7 @@ final class StreamPeer {
     /// Set if the connection has a PROXY header or comes from a trusted proxy.
     let origin: ClientOrigin?
     /// The backend connections dedicated to this connection's clients.
-    var announced = PerClientUpstreams()
+    var perClientUpstreams = PerClientUpstreams()
 
     init(
         _ version: HTTPVersion,
@@ -47,10 +47,10 @@ final class StreamPeer {
         self.tls = tls
         self.trustGeneration = trustGeneration
         self.client = client
-        self.clientAddress = client.text
+        self.clientAddress = client.addressString
         self.origin = origin
     }
 
     /// Whether the listener was removed or its trusted client CAs have changed.
-    var isOutdated: Bool { self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration }
+    var shouldDrain: Bool { self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration }
 }

@@ -25,27 +25,27 @@ final class DownstreamStream: StreamConnectionAdapter {
     }
 
     /// Whether this is an extended CONNECT, for which any 2xx opens the tunnel (RFC 8441).
-    var asksForProtocol: Bool { self.stream.asksForProtocol }
-    var isCall: Bool { self.stream.isCall }
+    var requestsUpgrade: Bool { self.stream.isExtendedConnect }
+    var isGRPC: Bool { self.stream.isGRPC }
     /// The gRPC status, or nil until it is known.
-    var callStatus: Int? { self.stream.callStatus }
+    var grpcStatus: Int? { self.stream.grpcStatus }
 
     /// Whether the backend's just-parsed response correctly accepts the WebSocket key, if there is one.
-    func isAnswered(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
-        self.stream.key?.isAnswered(by: parser, in: bytes) ?? true
+    func isUpgradeAccepted(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
+        self.stream.webSocketKey?.isAccepted(by: parser, in: bytes) ?? true
     }
 
-    override func streamChanged(_ news: StreamEvents) {
+    override func streamChanged(_ events: StreamEvents) {
         if !self.isBegun {
             // A stream that is opened and reset within one read needs no response.
-            guard !news.contains(.closed) else { return }
+            guard !events.contains(.closed) else { return }
             self.begin()
         }
-        if news.contains(.fault), let fault = self.stream.fault {
-            self.dropText()
-            self.tell { $0.told(MalformedRequest(reason: fault.rule.reason)) }
+        if events.contains(.malformed), let failure = self.stream.violation {
+            self.discardInput()
+            self.notify { $0.userEventTriggered(MalformedRequest(reason: failure.rule.reason)) }
         }
-        super.streamChanged(news)
+        super.streamChanged(events)
     }
 
     private func begin() {
@@ -53,18 +53,18 @@ final class DownstreamStream: StreamConnectionAdapter {
         self.connection.streamBegan(self)
         ClientConnection(worker: self.connection.worker, listener: self.peer.listener, stream: self)
             .begin(on: self)
-        self.tell { $0.connected() }
+        self.notify { $0.connected() }
     }
 
     /// Resets an incomplete request when the client half-closes the connection.
     func inputClosed() {
-        if !self.asksForProtocol, !self.stream.isMessageComplete, self.stream.fault == nil { self.leave() }
+        if !self.requestsUpgrade, !self.stream.isMessageComplete, self.stream.violation == nil { self.cancel() }
     }
 
     /// Sends gRPC error trailers for a response that has already started.
-    func endCall(_ reason: LocalResponseReason) {
-        guard self.isCall else { return }
-        self.stream.endCall("grpc-status: \(reason.callStatus)\r\ngrpc-message: \(reason.name)\r\n")
+    func endGRPCCall(_ reason: LocalResponseReason) {
+        guard self.isGRPC else { return }
+        self.stream.abortGRPCCall("grpc-status: \(reason.grpcStatus)\r\ngrpc-message: \(reason.name)\r\n")
         self.connection.flushLater()
     }
 
@@ -78,7 +78,7 @@ final class DownstreamStream: StreamConnectionAdapter {
 
     /// End of input is reported only for tunnels, after all their data.
     override var hasFinished: Bool {
-        self.asksForProtocol && (self.stream.isMessageComplete || self.isConnectionFinished)
+        self.requestsUpgrade && (self.stream.isMessageComplete || self.isConnectionFinished)
     }
 
     /// Records that the backend connection failed, so that the stream is reset (RFC 8441 section 5).
@@ -94,8 +94,8 @@ final class DownstreamStream: StreamConnectionAdapter {
 
     // MARK: Closing
 
-    override func leave() {
-        super.leave()
+    override func cancel() {
+        super.cancel()
         self.connection.streamWasReset()
     }
 

@@ -12,13 +12,13 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     /// Owned by the subclass.
     private final unowned(unsafe) let parent: MultiplexedConnection
     /// Received bytes that have not been read yet.
-    private final var text: ByteBuffer?
-    private final var isAsked = false
+    private final var pendingInput: ByteBuffer?
+    private final var isReadRequested = false
     /// Whether a delegate call is in progress.
     ///
     /// Reads requested during it are served afterwards.
-    private final var isTelling = false
-    private final var isInputEndTold = false
+    private final var isNotifying = false
+    private final var didReportInputEnd = false
     /// Outgoing body bytes waiting to be sent.
     private final var body = OutputQueue()
     private final var hasUnflushed = false
@@ -36,25 +36,25 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     // MARK: Input
 
-    final func keep(_ text: UnsafeRawBufferPointer) {
-        if self.text == nil { self.text = self.parent.worker.buffers.take() }
-        self.text?.writeBytes(text)
+    final func bufferInbound(_ text: UnsafeRawBufferPointer) {
+        if self.pendingInput == nil { self.pendingInput = self.parent.worker.buffers.take() }
+        self.pendingInput?.writeBytes(text)
     }
 
-    final func dropText() { self.text = nil }
+    final func discardInput() { self.pendingInput = nil }
 
-    func streamChanged(_ news: StreamEvents) {
-        if news.contains(.room) { self.roomCame() }
+    func streamChanged(_ events: StreamEvents) {
+        if events.contains(.writable) { self.outputDrained() }
         self.deliver()
-        if news.contains(.closed) { self.end() }
+        if events.contains(.closed) { self.end() }
     }
 
     /// Calls the delegate, deferring any read that it requests to the next delivery.
-    final func tell(_ body: (any ConnectionDelegate) -> Void) {
-        guard let user = self.user else { return }
-        self.isTelling = true
-        body(user)
-        self.isTelling = false
+    final func notify(_ body: (any ConnectionDelegate) -> Void) {
+        guard let delegate = self.delegate else { return }
+        self.isNotifying = true
+        body(delegate)
+        self.isNotifying = false
     }
 
     /// Whether to report the end of input.
@@ -64,28 +64,28 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     /// Delivers buffered bytes if a read is pending, followed by the end of input.
     final func deliver() {
-        guard self.isOpen, let user = self.user else { return }
-        var isNews = false
-        if self.isAsked, let text = self.text.take() {
-            self.isAsked = false
-            isNews = true
-            user.received(text)
-            self.parent.worker.buffers.giveBack(text)
+        guard self.isOpen, let delegate = self.delegate else { return }
+        var didDeliver = false
+        if self.isReadRequested, let text = self.pendingInput.take() {
+            self.isReadRequested = false
+            didDeliver = true
+            delegate.received(text)
+            self.parent.worker.buffers.recycle(text)
         }
-        if self.text == nil, self.hasFinished, !self.isInputEndTold {
-            self.isInputEndTold = true
-            isNews = true
-            user.inputEnded()
+        if self.pendingInput == nil, self.hasFinished, !self.didReportInputEnd {
+            self.didReportInputEnd = true
+            didDeliver = true
+            delegate.inputEnded()
         }
-        guard isNews else { return }
-        user.readEnded()
-        self.stream.textWasUsed()
+        guard didDeliver else { return }
+        delegate.readEnded()
+        self.stream.inboundBytesConsumed()
         self.parent.flushLaterIfNeeded()
     }
 
     override final func read() {
-        self.isAsked = true
-        if self.text != nil, !self.isTelling { self.parent.worker.continueSoon(self) }
+        self.isReadRequested = true
+        if self.pendingInput != nil, !self.isNotifying { self.parent.worker.continueSoon(self) }
     }
 
     override final func becameReady(_ events: SocketEvents, now: UInt64) { self.deliver() }
@@ -95,22 +95,22 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     // MARK: Output
 
     /// Called when the written bytes are not a valid HTTP/1.1 message.
-    func messageIsBroken() { self.leave() }
+    func handleInvalidOutput() { self.cancel() }
 
     override final func enqueue(_ bytes: ByteBuffer) {
         self.hasUnflushed = true
         var rest = bytes
         while true {
             switch rest.withUnsafeReadableBytes({ self.stream.write($0) }) {
-            case .used(let count): rest.moveReaderIndex(forwardBy: count)
+            case .consumed(let count): rest.moveReaderIndex(forwardBy: count)
             case .payload(let count):
-                guard let piece = rest.readSlice(length: count) else { return }
+                guard let chunk = rest.readSlice(length: count) else { return }
                 // Coalesce small chunks, or one-byte chunks would each retain a buffer.
-                self.body.append(piece, isSlow: true)
-                if self.body.byteCount > Int(self.queueMax) { self.isWritable = false }
+                self.body.append(chunk, isSlow: true)
+                if self.body.byteCount > Int(self.highWatermark) { self.isWritable = false }
             case .nothing: return
-            case .broken:
-                self.messageIsBroken()
+            case .malformed:
+                self.handleInvalidOutput()
                 return
             }
         }
@@ -125,36 +125,36 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     override final var needsFlush: Bool { self.hasUnflushed }
 
-    final var waitingBytes: Int { self.body.byteCount }
+    final var pendingOutboundBytes: Int { self.body.byteCount }
 
-    final func takeWaiting(into target: UnsafeMutableRawBufferPointer) { self.body.take(into: target) }
+    final func drainOutbound(into target: UnsafeMutableRawBufferPointer) { self.body.take(into: target) }
 
-    private final func roomCame() {
-        if !self.isWritable, self.body.byteCount <= Int(self.queueMax / 2) {
+    private final func outputDrained() {
+        if !self.isWritable, self.body.byteCount <= Int(self.highWatermark / 2) {
             self.isWritable = true
-            self.tell { $0.becameWritable() }
+            self.notify { $0.becameWritable() }
         }
         guard self.isEnding, self.stream.isSent else { return }
         self.isEnding = false
-        self.tell { $0.outputEnded() }
+        self.notify { $0.outputEnded() }
     }
 
-    override final var queuedBytes: Int { self.stream.isOver ? 0 : self.body.byteCount }
+    override final var queuedBytes: Int { self.stream.isFinished ? 0 : self.body.byteCount }
 
     /// Includes the data queued in the parent connection's socket for all streams.
-    override final var untakenBytes: Int { self.queuedBytes + self.parent.untakenBytes }
+    override final var unacknowledgedBytes: Int { self.queuedBytes + self.parent.unsentBytes }
 
     // MARK: Closing
 
     /// Resets the stream unless it has already finished.
-    func leave() {
-        self.stream.leave()
+    func cancel() {
+        self.stream.abandon()
         self.parent.flushLater()
     }
 
-    override final func close(isOrderly: Bool) { self.leave() }
+    override final func close(isOrderly: Bool) { self.cancel() }
 
-    override final func reset() { self.leave() }
+    override final func reset() { self.cancel() }
 
     override final func endOutput() {
         self.flush()
@@ -175,14 +175,14 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     private final func end() {
         guard self.isOpen else { return }
         // Both messages may end before the delegate has read all bytes.
-        if self.stream.isMessageComplete, self.text != nil {
-            self.isAsked = true
+        if self.stream.isMessageComplete, self.pendingInput != nil {
+            self.isReadRequested = true
             self.deliver()
         }
         self.willEnd()
         self.isOpen = false
-        let user = self.user
-        self.user = nil
-        user?.connectionEnded(self.failure)
+        let delegate = self.delegate
+        self.delegate = nil
+        delegate?.connectionEnded(self.failure)
     }
 }

@@ -14,13 +14,13 @@ class MultiplexedConnection: SocketSource {
     final func flushLater() {
         guard !self.isFlushDue else { return }
         self.isFlushDue = true
-        self.worker.tellAtTurnEnd(self)
+        self.worker.notifyAtIterationEnd(self)
     }
 
     /// Schedules a flush if the session has output.
     final func flushLaterIfNeeded() { if !self.isFlushDue, self.hasOutput { self.flushLater() } }
 
-    final override func turnEnded() { if self.isFlushDue { self.flushSession() } }
+    final override func iterationEnded() { if self.isFlushDue { self.flushSession() } }
 
     var hasOutput: Bool { preconditionFailure("abstract") }
 
@@ -30,5 +30,5 @@ class MultiplexedConnection: SocketSource {
     /// The bytes waiting for the peer to read.
     ///
     /// It is 0 while writable, since streams then wait only on flow control.
-    var untakenBytes: Int { 0 }
+    var unsentBytes: Int { 0 }
 }

@@ -10,19 +10,19 @@ import NIOPosix
 /// Sends requests to the OpenID provider on behalf of one OIDC client.
 final class OIDCProviderClient: Sendable {
     /// How long a discovery result, successful or not, stands for the provider's availability.
-    private static let freshness = Duration.seconds(5)
+    private static let discoveryCacheTime = Duration.seconds(5)
     private static let timeouts = (description: Duration.seconds(3), tokens: Duration.seconds(10))
     /// The limit on concurrent requests, since anyone can submit bogus authorization codes.
-    private static let requestsMax = 256
+    private static let maxRequests = 256
 
     private struct State {
         var http: HTTPClient?
-        var look: (time: ContinuousClock.Instant, task: Task<Result<OIDCProviderMetadata, OIDCError>, Never>)?
+        var discovery: (time: ContinuousClock.Instant, task: Task<Result<OIDCProviderMetadata, OIDCError>, Never>)?
         /// The result of the last successful discovery.
-        var facts: OIDCProviderMetadata?
+        var metadata: OIDCProviderMetadata?
         var keys: (time: ContinuousClock.Instant, set: JWKSet)?
         var requests = 0
-        var trouble: String?
+        var lastError: String?
     }
 
     let client: Route.OIDC.Client
@@ -37,45 +37,45 @@ final class OIDCProviderClient: Sendable {
     /// Returns recently fetched metadata, sharing one request between callers.
     ///
     /// Throws if the provider is unavailable.
-    func presentFacts() async throws(OIDCError) -> OIDCProviderMetadata {
+    func freshMetadata() async throws(OIDCError) -> OIDCProviderMetadata {
         let task = self.state.withLockedValue { state in
-            if let look = state.look, .now - look.time < Self.freshness { return look.task }
-            let task = Task { await self.describe() }
-            state.look = (.now, task)
+            if let discovery = state.discovery, .now - discovery.time < Self.discoveryCacheTime { return discovery.task }
+            let task = Task { await self.discover() }
+            state.discovery = (.now, task)
             return task
         }
         return try await task.value.get()
     }
 
     /// Returns cached metadata of any age, fetching it if there is none.
-    func facts() async throws(OIDCError) -> OIDCProviderMetadata {
-        if let facts = self.state.withLockedValue({ $0.facts }) { return facts }
-        return try await self.presentFacts()
+    func metadata() async throws(OIDCError) -> OIDCProviderMetadata {
+        if let metadata = self.state.withLockedValue({ $0.metadata }) { return metadata }
+        return try await self.freshMetadata()
     }
 
-    private func describe() async -> Result<OIDCProviderMetadata, OIDCError> {
+    private func discover() async -> Result<OIDCProviderMetadata, OIDCError> {
         do throws(OIDCError) {
             let document = try await self.get(
-                OIDCProviderMetadata.place(of: self.client.issuer),
+                OIDCProviderMetadata.discoveryURL(of: self.client.issuer),
                 timeout: Self.timeouts.description
             )
-            let facts = try OIDCProviderMetadata(document: document, for: self.client)
-            self.state.withLockedValue { ($0.facts, $0.trouble) = (facts, nil) }
-            return .success(facts)
+            let metadata = try OIDCProviderMetadata(document: document, for: self.client)
+            self.state.withLockedValue { ($0.metadata, $0.lastError) = (metadata, nil) }
+            return .success(metadata)
         } catch {
-            self.tell(error)
+            self.logUnavailable(error)
             return .failure(error)
         }
     }
 
     /// Logs that the provider is unavailable, unless the reason is unchanged.
-    private func tell(_ fault: OIDCError) {
-        guard case .unavailable(let reason) = fault else { return }
-        let isNews = self.state.withLockedValue { state in
-            defer { state.trouble = reason }
-            return state.trouble != reason
+    private func logUnavailable(_ failure: OIDCError) {
+        guard case .unavailable(let reason) = failure else { return }
+        let hasChanged = self.state.withLockedValue { state in
+            defer { state.lastError = reason }
+            return state.lastError != reason
         }
-        guard isNews else { return }
+        guard hasChanged else { return }
         self.logger.error(
             "OIDC provider unavailable; existing sessions remain valid",
             metadata: ["issuer": "\(self.client.issuer)", "reason": "\(reason)"]
@@ -86,77 +86,77 @@ final class OIDCProviderClient: Sendable {
 
     /// Exchanges an authorization code or refresh token for tokens.
     func tokens(for grant: OIDCProviderMetadata.Pairs) async throws(OIDCError) -> OIDCTokenResponse {
-        let facts = try await self.facts()
+        let metadata = try await self.metadata()
         do throws(OIDCError) {
-            let answer = try await self.post(grant, to: facts.token, by: facts)
-            return try OIDCTokenResponse(status: answer.status, body: answer.body)
+            let response = try await self.post(grant, to: metadata.tokenEndpoint, by: metadata)
+            return try OIDCTokenResponse(status: response.status, body: response.body)
         } catch {
-            self.tell(error)
+            self.logUnavailable(error)
             throw error
         }
     }
 
     /// Returns the claims of the verified ID token, supplemented by the UserInfo endpoint.
     func claims(in tokens: OIDCTokenResponse, for session: OIDCSession) async throws(OIDCError) -> Claims {
-        let (facts, now) = (try await self.facts(), Int(WallClock.seconds))
+        let (metadata, now) = (try await self.metadata(), Int(WallClock.seconds))
         let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
-        var claims = known.flatMap { try? tokens.identity(keys: $0, client: self.client, for: session, now: now) }
+        var claims = known.flatMap { try? tokens.verifiedClaims(keys: $0, client: self.client, for: session, now: now) }
         if claims == nil {
             // The provider may have new keys.
-            guard let keys = try? JWKSet(document: try await self.get(facts.keys)) else {
-                let fault = OIDCError.unavailable("cannot load the provider's JWKS")
-                self.tell(fault)
-                throw fault
+            guard let keys = try? JWKSet(document: try await self.get(metadata.jwksURI)) else {
+                let failure = OIDCError.unavailable("cannot load the provider's JWKS")
+                self.logUnavailable(failure)
+                throw failure
             }
             self.state.withLockedValue { $0.keys = (.now, keys) }
-            claims = try tokens.identity(keys: keys, client: self.client, for: session, now: now)
+            claims = try tokens.verifiedClaims(keys: keys, client: self.client, for: session, now: now)
         }
-        guard let claims else { throw .refused("provider returned no ID token") }
-        guard let place = facts.userInfo, let access = tokens.access else { return claims }
-        let answer = try await self.send(
-            place,
-            fields: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
+        guard let claims else { throw .rejected("provider returned no ID token") }
+        guard let endpoint = metadata.userInfoEndpoint, let access = tokens.access else { return claims }
+        let response = try await self.send(
+            endpoint,
+            headers: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
         )
-        guard answer.status < 500, answer.status != 429 else {
-            throw .unavailable("UserInfo endpoint returned status \(answer.status)")
+        guard response.status < 500, response.status != 429 else {
+            throw .unavailable("UserInfo endpoint returned status \(response.status)")
         }
         // Some providers reject access tokens meant for other audiences, and some return a signed response.
-        guard answer.status == 200, let more = Claims(json: answer.body) else { return claims }
-        guard more["sub"] == claims["sub"] else { throw .refused("UserInfo sub differs from the ID token") }
+        guard response.status == 200, let more = Claims(json: response.body) else { return claims }
+        guard more["sub"] == claims["sub"] else { throw .rejected("UserInfo sub differs from the ID token") }
         return claims.adding(more)
     }
 
     /// Revokes a refresh token if the provider has a revocation endpoint (RFC 7009).
     func revoke(_ token: String) async {
-        guard !token.isEmpty, let facts = try? await self.facts(), let place = facts.revocation else { return }
-        _ = try? await self.post([("token", token), ("token_type_hint", "refresh_token")], to: place, by: facts)
+        guard !token.isEmpty, let metadata = try? await self.metadata(), let endpoint = metadata.revocationEndpoint else { return }
+        _ = try? await self.post([("token", token), ("token_type_hint", "refresh_token")], to: endpoint, by: metadata)
     }
 
     // MARK: Requests
 
     private func get(_ url: String, timeout: Duration = OIDCProviderClient.timeouts.tokens) async throws(OIDCError) -> [UInt8] {
-        let answer = try await self.send(url, fields: [("Accept", "application/json")], timeout: timeout)
-        guard answer.status == 200 else { throw .unavailable("provider returned status \(answer.status)") }
-        return answer.body
+        let response = try await self.send(url, headers: [("Accept", "application/json")], timeout: timeout)
+        guard response.status == 200 else { throw .unavailable("provider returned status \(response.status)") }
+        return response.body
     }
 
-    private func post(_ pairs: OIDCProviderMetadata.Pairs, to url: String, by facts: OIDCProviderMetadata) async throws(OIDCError)
+    private func post(_ pairs: OIDCProviderMetadata.Pairs, to url: String, by metadata: OIDCProviderMetadata) async throws(OIDCError)
         -> HTTPClient.Response
     {
-        let request = facts.request(pairs)
-        let answer = try await self.send(url, method: "POST", fields: request.fields, body: request.body)
+        let request = metadata.request(pairs)
+        let response = try await self.send(url, method: "POST", headers: request.fields, body: request.body)
         // A provider may advertise both client authentication methods but accept only one per client.
         let isClientRefused =
-            answer.status == 401
-            || answer.status == 400 && Claims(json: answer.body)?["error"] == .text("invalid_client")
-        guard isClientRefused, let other = facts.withSecretInField else { return answer }
+            response.status == 401
+            || response.status == 400 && Claims(json: response.body)?["error"] == .string("invalid_client")
+        guard isClientRefused, let other = metadata.usingClientSecretBasic else { return response }
         return try await self.post(pairs, to: url, by: other)
     }
 
     private func send(
         _ url: String,
         method: String = "GET",
-        fields: OIDCProviderMetadata.Pairs,
+        headers: OIDCProviderMetadata.Pairs,
         body: [UInt8] = [],
         timeout: Duration = OIDCProviderClient.timeouts.tokens
     ) async throws(OIDCError) -> HTTPClient.Response {
@@ -165,11 +165,11 @@ final class OIDCProviderClient: Sendable {
             return state.requests
         }
         defer { self.state.withLockedValue { $0.requests -= 1 } }
-        guard count <= Self.requestsMax else { throw .unavailable("too many pending provider requests") }
+        guard count <= Self.maxRequests else { throw .unavailable("too many pending provider requests") }
         guard let address = HTTPURL(url) else { throw .unavailable("invalid provider endpoint URL") }
         do {
             return try await self.http().send(
-                HTTPClient.Request(method: method, address, fields: fields, body: body, timeout: timeout)
+                HTTPClient.Request(method: method, address, headers: headers, body: body, timeout: timeout)
             )
         } catch {
             throw .unavailable("provider request failed: \((error as? HTTPClient.Failure)?.text ?? "\(error)")")
@@ -179,7 +179,7 @@ final class OIDCProviderClient: Sendable {
     private func http() async throws -> HTTPClient {
         if let known = self.state.withLockedValue({ $0.http }) { return known }
         let made = try await NIOThreadPool.singleton.runIfActive {
-            try HTTPClient(trusting: self.client.authorities, eventLoop: self.eventLoop)
+            try HTTPClient(trusting: self.client.caFile, eventLoop: self.eventLoop)
         }
         self.state.withLockedValue { $0.http = made }
         return made

@@ -6,7 +6,7 @@ struct OIDCCookies: Sendable {
     /// Browsers accept `__Host-` cookies only over TLS, and only for the exact host that sets them.
     private static let prefix: StaticString = "__Host-apus-id-"
     /// Bounds the work for a request; browsers keep up to 180 cookies for a site.
-    private static let countMax = 200
+    private static let maxCount = 200
 
     /// The cookies in `Cookie` header syntax, without the name prefix.
     private var list: [UInt8] = []
@@ -36,7 +36,7 @@ struct OIDCCookies: Sendable {
     func names(after beginning: String) -> [String] {
         self.list.withUnsafeBytes { list in
             var (pairs, names) = (CookiePairs(list), [String]())
-            while names.count < Self.countMax, let name = pairs.next()?.name {
+            while names.count < Self.maxCount, let name = pairs.next()?.name {
                 guard name.starts(with: beginning.utf8) else { continue }
                 names.append(String(decoding: name.dropFirst(beginning.utf8.count), as: UTF8.self))
             }
@@ -47,14 +47,14 @@ struct OIDCCookies: Sendable {
     /// Returns a `Set-Cookie` header.
     ///
     /// A lifetime of 0 deletes the cookie.
-    static func field(_ name: String, _ value: [UInt8], seconds: UInt64) -> RawHeader {
+    static func setCookieHeader(_ name: String, _ value: [UInt8], seconds: UInt64) -> RawHeader {
         (
             "Set-Cookie",
             "\(self.prefix)\(name)=".utf8 + value + "; Path=/; Max-Age=\(seconds); Secure; HttpOnly; SameSite=Lax".utf8
         )
     }
 
-    private static func isOwn(_ pair: CookiePairs.Pair) -> Bool {
+    private static func isOIDCCookie(_ pair: CookiePairs.Pair) -> Bool {
         pair.text.starts(
             with: UnsafeRawBufferPointer(self.prefix)
         )
@@ -63,22 +63,22 @@ struct OIDCCookies: Sendable {
     /// Moves the OIDC cookies from the just-parsed head to the exchange, and calls `body` with the edited head.
     ///
     /// The original head is not parsed again, so it must not be used afterwards.
-    static func takeOut(
+    static func extract(
         of exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        _ goOn: (UnsafeRawBufferPointer) -> RequestDestination
+        _ body: (UnsafeRawBufferPointer) -> RequestDestination
     ) -> RequestDestination {
         let parser = exchange.parser
         var lines: ByteRange?
-        for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
-            let field = parser.field(index)
+        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+            let field = parser.header(index)
             lines = ByteRange(from: lines?.offset ?? field.line.offset, to: field.line.end)
             var pairs = CookiePairs(field.value.slice(of: raw))
             while let pair = pairs.next() {
-                if self.isOwn(pair) { exchange.identity.cookies.add(pair) }
+                if self.isOIDCCookie(pair) { exchange.identity.cookies.add(pair) }
             }
         }
-        guard let lines, !exchange.identity.cookies.list.isEmpty else { return goOn(raw) }
+        guard let lines, !exchange.identity.cookies.list.isEmpty else { return body(raw) }
         let changed = EditedRequestHead.useWithoutRestoring(
             for: exchange,
             raw,
@@ -88,12 +88,12 @@ struct OIDCCookies: Sendable {
                 self.writeOthers(in: lines, of: parser, raw, separator: "; ", to: memory)
                     ?? self.writeOthers(in: lines, of: parser, raw, separator: ";", to: memory)
             },
-            goOn
+            body
         )
         if let changed { return changed }
         // The exchange still has the pool of its previous request.
         exchange.pool = nil
-        return .refusal(RequestRejection(.malformedRequest))
+        return .rejection(RequestRejection(.malformedRequest))
     }
 
     /// Rewrites the lines with one `Cookie` header that holds the other cookies.
@@ -116,17 +116,17 @@ struct OIDCCookies: Sendable {
         func add(_ text: StaticString) {
             add(UnsafeRawBufferPointer(text))
         }
-        for index in 0..<parser.fieldCount {
-            let field = parser.field(index)
+        for index in 0..<parser.headerCount {
+            let field = parser.header(index)
             if field.known != .cookie, field.line.offset >= lines.offset, field.line.end <= lines.end {
                 add(field.line.slice(of: raw))
             }
         }
         var hasOthers = false
-        for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
-            var pairs = CookiePairs(parser.field(index).value.slice(of: raw))
+        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+            var pairs = CookiePairs(parser.header(index).value.slice(of: raw))
             while let pair = pairs.next() {
-                guard !self.isOwn(pair) else { continue }
+                guard !self.isOIDCCookie(pair) else { continue }
                 if hasOthers { add(separator) } else { add("Cookie: ") }
                 add(pair.text)
                 hasOthers = true

@@ -12,7 +12,7 @@ import Synchronization
 final class OIDCAuthenticator: Sendable {
     /// A decrypted session evaluated for this route, cached so that the cookie is decrypted only once.
     private final class CachedSession: Sendable {
-        let text: [UInt8]
+        let sealed: [UInt8]
         let host: String
         let id: (high: UInt64, low: UInt64)
         let revision: UInt32
@@ -22,130 +22,130 @@ final class OIDCAuthenticator: Sendable {
         let client: AuthenticatedClient?
         let isAllowed: Bool
         /// The time until which the cookie is accepted without checking the session table.
-        let goodUntil = Atomic<UInt64>(0)
+        let validUntil = Atomic<UInt64>(0)
         /// The table's change count at that check.
         ///
         /// Any later change may be a logout, and voids ``validUntil``.
-        let goodAtChanges = Atomic<UInt64>(0)
+        let validAtChangeCount = Atomic<UInt64>(0)
 
-        init(_ session: OIDCSession, text: [UInt8], host: String, rules: Route.OIDC) {
-            (self.text, self.host, self.id, self.revision) = (text, host, session.id, session.revision)
+        init(_ session: OIDCSession, sealed: [UInt8], host: String, rules: Route.OIDC) {
+            (self.sealed, self.host, self.id, self.revision) = (sealed, host, session.id, session.revision)
             (self.end, self.refreshTimes) = (session.end, session.refreshTimes)
             let claims = Claims(json: session.claims)
-            self.client = claims.map { AuthenticatedClient($0.fields(for: rules), fallback: $0.name) }
-            self.isAllowed = claims?.meet(rules) == true
+            self.client = claims.map { AuthenticatedClient($0.headers(for: rules), fallback: $0.name) }
+            self.isAllowed = claims?.satisfy(rules) == true
         }
     }
 
     /// The limit on the total bytes of cached sealed sessions.
-    private static let knownSizeMax = 16 << 20
+    private static let maxCacheSize = 16 << 20
     /// How long a request waits for expired tokens to be refreshed before it proceeds anyway.
-    private static let refreshPatience = Duration.seconds(3)
-    private static let readers = LoginRedirectPolicy(.browsers)
+    private static let refreshTimeout = Duration.seconds(3)
+    private static let redirectPolicy = LoginRedirectPolicy(.browsers)
 
     let rules: Route.OIDC
-    let steps: OIDCLoginFlow
+    let flow: OIDCLoginFlow
     /// Nil without `jwt`.
-    let tokens: JWTAuthenticator?
-    private let keeper: OIDCSessionManager
-    private let mark: String
-    private let known = NIOLockedValueBox<(people: [UInt64: CachedSession], size: Int)>(([:], 0))
+    let jwt: JWTAuthenticator?
+    private let sessionManager: OIDCSessionManager
+    private let cookieName: String
+    private let cache = NIOLockedValueBox<(people: [UInt64: CachedSession], size: Int)>(([:], 0))
     private let salt = UInt64.random(in: .min ... .max)
 
-    init(_ rules: Route.OIDC, keeper: OIDCSessionManager, findings: AuthResultCache) throws {
-        (self.rules, self.keeper, self.steps) = (rules, keeper, OIDCLoginFlow(keeper))
-        self.mark = keeper.seal.mark
-        self.tokens = try rules.tokens.map { try JWTAuthenticator($0, findings: findings, beside: rules) }
+    init(_ rules: Route.OIDC, sessionManager: OIDCSessionManager, authCache: AuthResultCache) throws {
+        (self.rules, self.sessionManager, self.flow) = (rules, sessionManager, OIDCLoginFlow(sessionManager))
+        self.cookieName = sessionManager.seal.clientFingerprint
+        self.jwt = try rules.jwt.map { try JWTAuthenticator($0, authCache: authCache, beside: rules) }
     }
 
     /// Authenticates a request by its session cookie, or returns nil if its bearer token should decide.
-    func look(at request: RequestView, cookies: OIDCCookies, hasToken: @autoclosure () -> Bool) -> Authentication
+    func lookUp(at request: RequestView, cookies: OIDCCookies, hasToken: @autoclosure () -> Bool) -> Authentication
         .LookupResult?
     {
-        let (now, changes) = (WallClock.milliseconds, self.keeper.table.changes)
-        let shown = cookies.withValue(of: self.mark) { self.person($0, at: request.askedHost) }
-        if let shown, shown.goodAtChanges.load(ordering: .acquiring) == changes,
-            now < shown.goodUntil.load(ordering: .relaxed), let client = shown.client
+        let (now, changes) = (WallClock.milliseconds, self.sessionManager.table.changes)
+        let presented = cookies.withValue(of: self.cookieName) { self.cachedSession($0, at: request.requestedHost) }
+        if let presented, presented.validAtChangeCount.load(ordering: .acquiring) == changes,
+            now < presented.validUntil.load(ordering: .relaxed), let client = presented.client
         {
             return .known(.admitted(client))
         }
-        guard let shown, let person = self.newest(shown, now: now) else {
+        guard let presented, let cached = self.newest(presented, now: now) else {
             if hasToken() { return nil }
-            guard Self.readers.include(request) else { return .known(Self.stranger) }
+            guard Self.redirectPolicy.shouldRedirect(request) else { return .known(Self.unauthenticated) }
             let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
-            return .awaited { await self.steps.begin(visit) }
+            return .pending { await self.flow.begin(visit) }
         }
-        if person === shown, shown.isAllowed {
-            let pause = self.keeper.table[OIDCSessionManager.Kind.pause.key(shown.id)]?.end ?? 0
-            shown.goodUntil.store(min(shown.end, max(shown.refreshTimes.due, pause)), ordering: .relaxed)
-            shown.goodAtChanges.store(changes, ordering: .releasing)
+        if cached === presented, presented.isAllowed {
+            let backoff = self.sessionManager.table[OIDCSessionManager.Kind.backoff.key(presented.id)]?.end ?? 0
+            presented.validUntil.store(min(presented.end, max(presented.refreshTimes.due, backoff)), ordering: .relaxed)
+            presented.validAtChangeCount.store(changes, ordering: .releasing)
         }
-        guard now >= person.refreshTimes.due, !self.keeper.isSettled(person.id, revision: person.revision) else {
-            return .known(self.verdict(on: person, shown: shown, isBrowser: Self.readers.include(request)))
+        guard now >= cached.refreshTimes.due, !self.sessionManager.isSettled(cached.id, revision: cached.revision) else {
+            return .known(self.verdict(on: cached, presented: presented, isBrowser: Self.redirectPolicy.shouldRedirect(request)))
         }
-        self.keeper.refresh(person.text, id: person.id, revision: person.revision, at: person.host)
-        let isBrowser = Self.readers.include(request)
-        guard now >= person.refreshTimes.late, self.keeper.table[OIDCSessionManager.Kind.pause.key(person.id)] == nil else {
-            return .known(self.verdict(on: person, shown: shown, isBrowser: isBrowser))
+        self.sessionManager.refresh(cached.sealed, id: cached.id, revision: cached.revision, at: cached.host)
+        let isBrowser = Self.redirectPolicy.shouldRedirect(request)
+        guard now >= cached.refreshTimes.late, self.sessionManager.table[OIDCSessionManager.Kind.backoff.key(cached.id)] == nil else {
+            return .known(self.verdict(on: cached, presented: presented, isBrowser: isBrowser))
         }
         let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
-        return .awaited {
-            await self.keeper.untilSettled(person.id, revision: person.revision, within: Self.refreshPatience)
-            if let next = self.newest(shown, now: WallClock.milliseconds) {
-                return self.verdict(on: next, shown: shown, isBrowser: isBrowser)
+        return .pending {
+            await self.sessionManager.waitUntilSettled(cached.id, revision: cached.revision, within: Self.refreshTimeout)
+            if let next = self.newest(presented, now: WallClock.milliseconds) {
+                return self.verdict(on: next, presented: presented, isBrowser: isBrowser)
             }
-            return isBrowser ? await self.steps.begin(visit) : Self.stranger
+            return isBrowser ? await self.flow.begin(visit) : Self.unauthenticated
         }
     }
 
-    private static let stranger = Authentication.Verdict.refused(
+    private static let unauthenticated = Authentication.Verdict.rejected(
         cause: Authentication.noCredentials,
         challenge: "Bearer"
     )
 
     /// Applies `allow`, and renews the cookie if the `presented` session is outdated.
-    private func verdict(on person: CachedSession, shown: CachedSession, isBrowser: @autoclosure () -> Bool) -> Authentication.Verdict
+    private func verdict(on cached: CachedSession, presented: CachedSession, isBrowser: @autoclosure () -> Bool) -> Authentication.Verdict
     {
-        guard person.isAllowed, let client = person.client else {
-            let answer = isBrowser() ? self.steps.forbidden(person.client?.user ?? "") : .error(403)
-            return .answered(answer, cause: "access denied: user claims do not match allow")
+        guard cached.isAllowed, let client = cached.client else {
+            let response = isBrowser() ? self.flow.forbidden(cached.client?.user ?? "") : .error(403)
+            return .customResponse(response, cause: "access denied: user claims do not match allow")
         }
-        guard person.revision > shown.revision, let session = self.keeper.open(person.text, at: person.host) else {
+        guard cached.revision > presented.revision, let session = self.sessionManager.open(cached.sealed, at: cached.host) else {
             return .admitted(client)
         }
-        let cookie = self.steps.field(for: session, at: person.host)
+        let cookie = self.flow.sessionCookieHeader(for: session, at: cached.host)
         return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
     }
 
     /// Returns the latest revision of a session, or nil if it has ended or is no longer stored.
-    private func newest(_ shown: CachedSession, now: UInt64) -> CachedSession? {
-        guard now < shown.end else { return nil }
-        guard let entry = self.keeper.table[OIDCSessionManager.Kind.session.key(shown.id)],
-            entry.number > shown.revision || shown.client == nil
-        else { return shown.client == nil ? nil : shown }
+    private func newest(_ presented: CachedSession, now: UInt64) -> CachedSession? {
+        guard now < presented.end else { return nil }
+        guard let entry = self.sessionManager.table[OIDCSessionManager.Kind.session.key(presented.id)],
+            entry.number > presented.revision || presented.client == nil
+        else { return presented.client == nil ? nil : presented }
         guard entry.number != OIDCSessionManager.ended else { return nil }
-        var host = shown.host
+        var host = presented.host
         return host.withUTF8 { host in
-            entry.content.withUnsafeBytes { self.person($0, at: UnsafeRawBufferPointer(host)) }
+            entry.content.withUnsafeBytes { self.cachedSession($0, at: UnsafeRawBufferPointer(host)) }
         }
     }
 
-    private func person(_ shown: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer) -> CachedSession? {
+    private func cachedSession(_ presented: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer) -> CachedSession? {
         // A sealed value starts with random bytes. Only a client that knows them reaches the comparison, so its timing
         // leaks nothing.
-        let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: shown.prefix(32)), seed: self.salt)
-        if let known = self.known.withLockedValue({ $0.people[hash] }), known.text.isEqual(to: shown) {
+        let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: presented.prefix(32)), seed: self.salt)
+        if let known = self.cache.withLockedValue({ $0.people[hash] }), known.sealed.isEqual(to: presented) {
             var host = known.host
             if host.withUTF8({ ASCII.equals(askedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
-        let (text, host) = (Array(shown), OIDCLoginFlow.host(askedHost))
-        guard let session = self.keeper.open(text, at: host) else { return nil }
-        let person = CachedSession(session, text: text, host: host, rules: self.rules)
-        self.known.withLockedValue { known in
-            if known.size > Self.knownSizeMax { known = ([:], 0) }
-            known.people[hash] = person
-            known.size += text.count
+        let (sealed, host) = (Array(presented), OIDCLoginFlow.host(askedHost))
+        guard let session = self.sessionManager.open(sealed, at: host) else { return nil }
+        let cached = CachedSession(session, sealed: sealed, host: host, rules: self.rules)
+        self.cache.withLockedValue { known in
+            if known.size > Self.maxCacheSize { known = ([:], 0) }
+            known.people[hash] = cached
+            known.size += sealed.count
         }
-        return person
+        return cached
     }
 }

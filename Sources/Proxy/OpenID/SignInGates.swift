@@ -8,7 +8,7 @@ import Routing
 struct OIDCAuthenticatorSet: Sendable {
     /// An OIDC client and the hosts on which its callback and logout paths are served.
     struct Site {
-        fileprivate let steps: OIDCLoginFlow
+        fileprivate let flow: OIDCLoginFlow
         /// A set for each group of routes; nil for all hosts.
         fileprivate var hosts: [Set<Route.Host>]?
 
@@ -18,9 +18,9 @@ struct OIDCAuthenticatorSet: Sendable {
         static func all(of routes: [Route], _ access: [RouteAccessPolicy?]) -> [Self] {
             var sites: [Self] = []
             for (route, rules) in zip(routes, access) {
-                guard case .signIn(let gate)? = rules?.gate else { continue }
-                let index = sites.firstIndex { $0.steps.keeper === gate.steps.keeper } ?? sites.count
-                if index == sites.count { sites.append(Site(steps: gate.steps, hosts: [[]])) }
+                guard case .oidc(let authenticator)? = rules?.authMethod else { continue }
+                let index = sites.firstIndex { $0.flow.sessionManager === authenticator.flow.sessionManager } ?? sites.count
+                if index == sites.count { sites.append(Site(flow: authenticator.flow, hosts: [[]])) }
                 let hosts = route.match.hosts
                 if hosts.isEmpty { sites[index].hosts = nil } else { sites[index].hosts?[0].formUnion(hosts) }
             }
@@ -28,29 +28,29 @@ struct OIDCAuthenticatorSet: Sendable {
         }
     }
 
-    private let all: OIDCSessionRegistry
-    private var gates: [OIDCAuthenticator] = []
+    private let registry: OIDCSessionRegistry
+    private var authenticators: [OIDCAuthenticator] = []
     /// One site per OIDC client.
     private var sites: [Site] = []
 
     /// Nil where no listener has `openid`.
     init?(_ all: OIDCSessionRegistry?) {
         guard let all, all.isUsed else { return nil }
-        self.all = all
+        self.registry = all
     }
 
-    mutating func gate(_ rules: Route.OIDC, findings: AuthResultCache) throws -> OIDCAuthenticator {
-        if let known = self.gates.first(where: { $0.rules == rules }) { return known }
-        let gate = try OIDCAuthenticator(rules, keeper: self.all.keeper(of: rules.client), findings: findings)
-        self.gates.append(gate)
-        return gate
+    mutating func authenticator(_ rules: Route.OIDC, authCache: AuthResultCache) throws -> OIDCAuthenticator {
+        if let known = self.authenticators.first(where: { $0.rules == rules }) { return known }
+        let authenticator = try OIDCAuthenticator(rules, sessionManager: self.registry.sessionManager(of: rules.client), authCache: authCache)
+        self.authenticators.append(authenticator)
+        return authenticator
     }
 
     /// Replaces the served sites with those of all route groups.
-    mutating func answer(at sites: [Site]) {
+    mutating func serveEndpoints(at sites: [Site]) {
         self.sites = []
         for site in sites {
-            guard let index = self.sites.firstIndex(where: { $0.steps.keeper === site.steps.keeper }) else {
+            guard let index = self.sites.firstIndex(where: { $0.flow.sessionManager === site.flow.sessionManager }) else {
                 self.sites.append(site)
                 continue
             }
@@ -61,9 +61,9 @@ struct OIDCAuthenticatorSet: Sendable {
     /// Returns the flows whose `callback` or `sign_out` path and host match a request.
     ///
     /// Other hosts may use those paths freely.
-    func steps(askedBy request: RequestView) -> [OIDCLoginFlow] {
+    func flows(matching request: RequestView) -> [OIDCLoginFlow] {
         var found: [OIDCLoginFlow] = []
-        for site in self.sites where site.steps.step(at: request.path) != nil {
+        for site in self.sites where site.flow.endpoint(at: request.path) != nil {
             let host = request.normalizedHost
             // No wildcard is longer than a domain name (RFC 1035 section 2.3.4).
             let tail = Array(host.utf8.suffix(254))
@@ -71,7 +71,7 @@ struct OIDCAuthenticatorSet: Sendable {
                 Route.Host.wildcard(suffix: String(decoding: tail[($0 + 1)...], as: UTF8.self))
             }
             let names = Set(patterns + [.exact(host)])
-            if site.hosts?.contains(where: { !names.isDisjoint(with: $0) }) != false { found.append(site.steps) }
+            if site.hosts?.contains(where: { !names.isDisjoint(with: $0) }) != false { found.append(site.flow) }
         }
         return found
     }

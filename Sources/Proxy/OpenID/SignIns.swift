@@ -11,16 +11,16 @@ package import Statistics
 /// Asks the responsible cluster member to refresh an OIDC session.
 package struct OIDCRefreshRequest: Packable, Sendable {
     /// Identifies the OIDC client, as derived by its ``SignInSeal``.
-    var mark = ""
+    var clientTag = ""
     var host = ""
-    var text: [UInt8] = []
+    var sealedSession: [UInt8] = []
 
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
-        packer.text(&mark)
-        packer.text(&host)
-        packer.data(&text)
+        packer.string(&clientTag)
+        packer.string(&host)
+        packer.data(&sealedSession)
     }
 }
 
@@ -37,11 +37,11 @@ package final class OIDCSessionRegistry: Sendable {
     private struct State {
         var secrets: [SymmetricKey] = []
         var members: (any OIDCSessionPeers)?
-        var keepers: [WeakManager] = []
+        var managers: [WeakManager] = []
     }
 
     private struct WeakManager {
-        weak var keeper: OIDCSessionManager?
+        weak var sessionManager: OIDCSessionManager?
     }
 
     /// The replicated session table; see ``SessionKeeper``.
@@ -49,7 +49,7 @@ package final class OIDCSessionRegistry: Sendable {
     /// The sessions that this node is refreshing or waiting for.
     ///
     /// A session may have two managers during a reload.
-    let busy = NIOLockedValueBox<(own: Set<SharedTableKey>, awaited: Set<SharedTableKey>)>(([], []))
+    let refreshesInProgress = NIOLockedValueBox<(own: Set<SharedTableKey>, awaited: Set<SharedTableKey>)>(([], []))
     private let keySource: QUICSharedState.KeySource?
     private let eventLoop: any EventLoop
     private let logger: Logger
@@ -62,7 +62,7 @@ package final class OIDCSessionRegistry: Sendable {
     /// Sets the cluster peers.
     ///
     /// Nil releases them.
-    package func use(_ members: (any OIDCSessionPeers)?) { self.state.withLockedValue { $0.members = members } }
+    package func setMembers(_ members: (any OIDCSessionPeers)?) { self.state.withLockedValue { $0.members = members } }
 
     var members: (any OIDCSessionPeers)? { self.state.withLockedValue { $0.members } }
 
@@ -70,7 +70,7 @@ package final class OIDCSessionRegistry: Sendable {
     ///
     /// May block.
     func readKeys(for configuration: Configuration) throws {
-        let isUsed = configuration.listeners.contains(where: \.hasOpenID)
+        let isUsed = configuration.listeners.contains(where: \.hasOIDC)
         let secrets = isUsed ? try self.keySource?(configuration).keys.map(\.secret) : nil
         self.state.withLockedValue { $0.secrets = secrets ?? [] }
     }
@@ -79,21 +79,21 @@ package final class OIDCSessionRegistry: Sendable {
     var isUsed: Bool { self.state.withLockedValue { !$0.secrets.isEmpty } }
 
     /// Returns the manager shared by all routes of an OIDC client, until the keys change.
-    func keeper(of client: Route.OIDC.Client) -> OIDCSessionManager {
+    func sessionManager(of client: Route.OIDC.Client) -> OIDCSessionManager {
         self.state.withLockedValue { state in
-            state.keepers.removeAll { $0.keeper == nil }
-            let known = state.keepers.compactMap(\.keeper).filter { $0.provider.client == client }
+            state.managers.removeAll { $0.sessionManager == nil }
+            let known = state.managers.compactMap(\.sessionManager).filter { $0.provider.client == client }
             if let same = known.first(where: { $0.secrets == state.secrets }) { return same }
             let provider = known.first?.provider ?? OIDCProviderClient(client, eventLoop: self.eventLoop, logger: self.logger)
-            let keeper = OIDCSessionManager(provider, secrets: state.secrets, of: self)
-            state.keepers.append(WeakManager(keeper: keeper))
-            return keeper
+            let sessionManager = OIDCSessionManager(provider, secrets: state.secrets, of: self)
+            state.managers.append(WeakManager(sessionManager: sessionManager))
+            return sessionManager
         }
     }
 
     /// Starts a refresh for another member and returns the session's entries, or nil if it cannot be opened.
-    package func answer(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
-        let keepers = self.state.withLockedValue { $0.keepers.compactMap(\.keeper) }
-        return keepers.last { $0.seal.mark == request.mark }?.refreshForMember(request)
+    package func handleRefresh(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
+        let managers = self.state.withLockedValue { $0.managers.compactMap(\.sessionManager) }
+        return managers.last { $0.seal.clientFingerprint == request.clientTag }?.refreshForMember(request)
     }
 }

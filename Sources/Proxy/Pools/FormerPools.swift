@@ -10,10 +10,10 @@ struct PreviousPools: Sendable {
     private var byName: [String: (pool: Pool, supervisor: PoolSupervisor)] = [:]
 
     init(_ state: ProxyServer.State, replacedBy pools: ChunkedList<Pool>, cause: ReloadCause) {
-        let present = state.configuration.pools
-        self.indices = cause == .file ? Array(pools.indices) : pools.indices(differingFrom: present)
-        for index in self.indices.filter({ $0 < present.count }) + present.indices.dropFirst(pools.count) {
-            self.byName[present[index].name] = (present[index], state.supervisors[index])
+        let current = state.configuration.pools
+        self.indices = cause == .file ? Array(pools.indices) : pools.indices(differingFrom: current)
+        for index in self.indices.filter({ $0 < current.count }) + current.indices.dropFirst(pools.count) {
+            self.byName[current[index].name] = (current[index], state.supervisors[index])
         }
     }
 
@@ -34,15 +34,15 @@ struct PreviousPools: Sendable {
     ///
     /// A backend that keeps its name but changes address needs a new one, since both cannot be checked side by side.
     func supervisor(for pool: Pool) -> PoolSupervisor? {
-        guard let former = self[pool.name], pool.isSame(as: former.pool) else { return nil }
-        if pool.backends == former.pool.backends { return former.supervisor }
+        guard let previous = self[pool.name], pool.hasSameSettings(as: previous.pool) else { return nil }
+        if pool.backends == previous.pool.backends { return previous.supervisor }
         let addresses = Dictionary(
-            former.pool.backends.map { ($0.name, $0.address) },
+            previous.pool.backends.map { ($0.name, $0.address) },
             uniquingKeysWith: { first, _ in first }
         )
         let isMoved = pool.backends.contains { backend in
             addresses[backend.name].map { $0 != backend.address } ?? false
         }
-        return isMoved ? nil : former.supervisor
+        return isMoved ? nil : previous.supervisor
     }
 }

@@ -34,6 +34,6 @@ extension LoopPool {
     fileprivate func takeOver(from old: LoopPool) {
         guard self.shared.slots !== old.shared.slots else { return }
         old.shared.slots?.release()
-        self.shared.slots?.acquireAnyway()
+        self.shared.slots?.forceAcquire()
     }
 }

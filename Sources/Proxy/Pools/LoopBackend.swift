@@ -18,9 +18,9 @@ final class LoopBackend: @unchecked Sendable {
     /// The HTTP/2 connections that accept new streams.
     var connections: [UpstreamHTTP2] = []
     /// Whether the backend chose HTTP/1.1 by ALPN.
-    var speaksText = false
+    var usesHTTP1 = false
     /// Whether this HTTP/2 backend lacks extended CONNECT, so that upgrades use HTTP/1.1.
-    var lacksTunnels = false
+    var lacksExtendedConnect = false
     /// The backend's last advertised stream limit, used by new connections until their SETTINGS arrive.
     var streamLimit: Int?
     /// Incremented to invalidate all connections.
@@ -33,7 +33,7 @@ final class LoopBackend: @unchecked Sendable {
     /// it sent none.
     var speaksFirst: Bool?
     /// Whether exchanges have already been moved off this backend since it went down.
-    var isLeft = false
+    var hasFailedOver = false
     /// Whether the backend's TCP streams have already been told to close.
     var hasEndedStreams = false
     /// The sticky sessions seen while the backend accepts no new work; nil before the first.
@@ -64,7 +64,7 @@ final class LoopBackend: @unchecked Sendable {
     }
 
     /// Prevents the reuse of all existing connections.
-    func renew() { self.generation &+= 1 }
+    func invalidateConnections() { self.generation &+= 1 }
 }
 
 struct BackendCounts: Sendable, Equatable {
@@ -95,56 +95,56 @@ final class BackendCounter {
 
 /// The backends of a pool on one event loop, in the order of its list.
 struct LoopBackends {
-    private(set) var present: [LoopBackend]
+    private(set) var current: [LoopBackend]
     /// The version of the ``PoolRoster`` that this list reflects.
-    private var number: Int
+    private var rosterNumber: Int
     /// The accumulated counters of removed backends.
-    private let former: BackendCounter
+    private let removedCounter: BackendCounter
 
     /// Creates the list, carrying over counters from before a reload.
     init(_ roster: PoolBackendList, previous: LoopBackends? = nil) {
-        let former = previous?.former ?? BackendCounter()
-        self.former = former
-        self.number = roster.number
+        let former = previous?.removedCounter ?? BackendCounter()
+        self.removedCounter = former
+        self.rosterNumber = roster.generation
         var known = previous?.byIdentity ?? [:]
-        self.present = roster.backends.enumerated().map { index, shared in
+        self.current = roster.backends.enumerated().map { index, shared in
             let counter = known.removeValue(forKey: ObjectIdentifier(shared))?.counter
             return LoopBackend(shared, index: index, counter: counter ?? BackendCounter())
         }
-        for backend in known.values { backend.countWith(former) }
+        for backend in known.values { backend.redirectCounts(former) }
     }
 
-    var formerCounts: BackendCounts { self.former.counts }
+    var removedCounts: BackendCounts { self.removedCounter.counts }
 
     /// Switches to a new backend list.
     ///
     /// - Returns: The removed backends.
     mutating func apply(_ roster: PoolBackendList) -> [LoopBackend] {
-        let before = self.present
+        let before = self.current
         // A roster knows the indices in its immediate predecessor, which is usually the current list.
-        let isNext = roster.number == self.number + 1
+        let isNext = roster.generation == self.rosterNumber + 1
         let known = isNext ? [:] : self.byIdentity
-        self.number = roster.number
+        self.rosterNumber = roster.generation
         for backend in before { backend.index = nil }
-        self.present = roster.backends.enumerated().map { index, shared in
-            let backend = isNext ? roster.formerIndices[index].map { before[$0] } : known[ObjectIdentifier(shared)]
+        self.current = roster.backends.enumerated().map { index, shared in
+            let backend = isNext ? roster.previousIndices[index].map { before[$0] } : known[ObjectIdentifier(shared)]
             guard let backend else { return LoopBackend(shared, index: index) }
             backend.index = index
             return backend
         }
-        let left = before.filter { $0.index == nil }
-        for backend in left { backend.countWith(self.former) }
-        return left
+        let removed = before.filter { $0.index == nil }
+        for backend in removed { backend.redirectCounts(self.removedCounter) }
+        return removed
     }
 
     private var byIdentity: [ObjectIdentifier: LoopBackend] {
-        Dictionary(self.present.map { (ObjectIdentifier($0.shared), $0) }, uniquingKeysWith: { first, _ in first })
+        Dictionary(self.current.map { (ObjectIdentifier($0.shared), $0) }, uniquingKeysWith: { first, _ in first })
     }
 }
 
 extension LoopBackend {
     /// Merges the counts into `counter` and uses it from now on, so that the pool's totals never decrease.
-    fileprivate func countWith(_ counter: BackendCounter) {
+    fileprivate func redirectCounts(_ counter: BackendCounter) {
         counter.counts.add(self.counter.counts)
         self.counter = counter
     }

@@ -9,29 +9,29 @@ extension LoopPool {
     /// Takes an idle connection that matches the exchange's backend, client and host, if any.
     ///
     /// A connection pinned to the client is preferred over an unpinned one.
-    func leaseOwn(for exchange: Exchange) -> UpstreamHandler? {
+    func leaseDedicated(for exchange: Exchange) -> UpstreamHandler? {
         guard let backend = exchange.backend else { return nil }
-        let route = self.settings.sendProxy == nil ? nil : UpstreamProxyProtocol.route(of: exchange, at: self)
+        let route = self.settings.sendProxy == nil ? nil : UpstreamProxyProtocol.addresses(of: exchange, at: self)
         let host = self.requestedHost(of: exchange.requestHead)
-        func take(_ login: PinnedConnections?) -> UpstreamHandler? {
+        func take(_ pinned: PinnedConnections?) -> UpstreamHandler? {
             self.takeIdle(backend: backend) {
-                $0.login === login && $0.isOpen && $0.announcement?.route == route && $0.host == host
+                $0.pinnedTo === pinned && $0.isOpen && $0.proxyHeader?.route == route && $0.host == host
             }
         }
-        let upstream = exchange.connection.login.flatMap { take($0) } ?? take(nil)
+        let upstream = exchange.connection.pinnedConnections.flatMap { take($0) } ?? take(nil)
         if let upstream { self.worker.timers.clear(upstream) }
         return upstream
     }
 
     /// Returns the SNI name for a request, or nil if the pool uses the backend's name.
     func requestedHost(of head: ByteBuffer?) -> String? {
-        guard self.settings.asksForHosts else { return nil }
+        guard self.settings.usesHostAsSNI else { return nil }
         return head?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
     }
 
     /// Closes the least recently used idle connection if the pool is full, since it may suit only another client or
     /// host.
-    func makeRoom(for upstream: UpstreamHandler) {
+    func evictOldestIdle(for upstream: UpstreamHandler) {
         guard upstream.backend.idle.count >= max(1, self.settings.keepalive),
             let oldest = self.takeOldestIdle(backend: upstream.backend)
         else { return }
@@ -39,9 +39,9 @@ extension LoopPool {
     }
 
     /// Closes the idle connections whose PROXY header names a client that has disconnected.
-    func dropAnnounced(route: ProxyProtocolHeader.AddressPair?) {
+    func closeDedicated(route: ProxyProtocolHeader.AddressPair?) {
         for backend in self.backends {
-            while let upstream = self.takeIdle(backend: backend, where: { $0.announcement?.route == route }) {
+            while let upstream = self.takeIdle(backend: backend, where: { $0.proxyHeader?.route == route }) {
                 upstream.close()
             }
         }

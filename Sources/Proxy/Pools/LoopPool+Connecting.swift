@@ -9,8 +9,8 @@ extension LoopPool {
     ///
     /// - Returns: False if the backend's address is unknown.
     func connect(backend: LoopBackend, for exchange: Exchange) -> Bool {
-        if let lane = self.lane(to: backend, for: exchange) {
-            return self.openStream(lane, backend: backend, for: exchange)
+        if let connectionPool = self.connectionPool(to: backend, for: exchange) {
+            return self.openStream(connectionPool, backend: backend, for: exchange)
         }
         let round = AddressFailover(backend.shared, timeout: self.settings.connectTimeout, now: self.worker.now)
         guard let round, self.connect(round, backend: backend, for: exchange) else { return false }
@@ -25,14 +25,14 @@ extension LoopPool {
         var tls: TLSConnectionState?
         let host = self.requestedHost(of: exchange.requestHead)
         if let pool = self.shared.tls {
-            let (endpoint, isTunnel) = (backend.shared.endpoint, Tunnel.isAskedFor(by: exchange))
-            guard let handler = try? pool.handler(for: endpoint, host: host, isText: isTunnel) else { return false }
+            let (endpoint, isTunnel) = (backend.shared.endpoint, Tunnel.isRequested(by: exchange))
+            guard let handler = try? pool.handler(for: endpoint, host: host, isHTTP1: isTunnel) else { return false }
             tls = TLSConnectionState(handler)
         }
         let upstream = UpstreamHandler(pool: self, backend: backend, tls: tls, host: host)
         upstream.exchange = exchange
         exchange.upstream = upstream
-        if let version = self.settings.sendProxy { UpstreamProxyProtocol.announce(upstream, version, for: exchange) }
+        if let version = self.settings.sendProxy { UpstreamProxyProtocol.prepare(upstream, version, for: exchange) }
         upstream.connect(round, now: self.worker.now)
         return true
     }
@@ -48,7 +48,7 @@ extension LoopPool {
             if !self.connect(rest, backend: upstream.backend, for: exchange) {
                 exchange.upstreamConnectFailed(error: error)
             }
-        case .over(let reason):
+        case .exhausted(let reason):
             self.connectEnded(upstream, .failure(reason))
         }
     }
@@ -59,13 +59,13 @@ extension LoopPool {
         switch (result, upstream.exchange) {
         case (.success, let exchange?):
             exchange.upstreamConnected(upstream)
-        case (.success, nil) where upstream.announcement != nil || upstream.isStream:
+        case (.success, nil) where upstream.proxyHeader != nil || upstream.isStream:
             // The exchange that it was opened for is over.
             upstream.close()
         case (.success, nil):
-            self.keep(upstream, now: self.worker.now)
+            self.returnToPool(upstream, now: self.worker.now)
         case (.failure(let error), let exchange):
-            upstream.forget()
+            upstream.detachTransport()
             upstream.exchange = nil
             exchange?.upstream = nil
             exchange?.upstreamConnectFailed(error: error)

@@ -8,7 +8,7 @@ import Routing
 extension LoopPool {
     func recordOutcome(status: Int, backend: LoopBackend, of exchange: Exchange) {
         if status >= 500 {
-            self.recordFailure(.status(status), backend: backend, of: exchange.requestMark)
+            self.recordFailure(.status(status), backend: backend, of: exchange.requestFingerprint)
         } else {
             self.recordSuccess(backend: backend)
         }
@@ -40,7 +40,7 @@ extension LoopPool {
                     now: .nanoseconds(Int64(clamping: self.worker.now))
                 )
             }
-        if isReached { self.shared.failuresReached(backend: backend.shared, failure) }
+        if isReached { self.shared.failureThresholdReached(backend: backend.shared, failure) }
     }
 
     /// Records a connect error or a broken connection.

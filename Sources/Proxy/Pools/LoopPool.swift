@@ -16,26 +16,26 @@ final class LoopPool: @unchecked Sendable {
     /// The newest snapshot; replaced whole by ``publish(_:)``.
     private var snapshot: PoolSnapshot
     /// Read-only access to the snapshot for other types.
-    var present: PoolSnapshot { self.snapshot }
+    var currentSnapshot: PoolSnapshot { self.snapshot }
     /// The snapshot's backend list.
-    var roster: PoolBackendList { self.snapshot.roster }
+    var roster: PoolBackendList { self.snapshot.backendList }
     /// This loop's backend objects, created on first use because thousands of pools may never get traffic here.
     private var list: LoopBackends?
     /// Whether the last snapshot had every backend in service and nothing to move off them.
-    private var isCalm = false
+    private var isSteady = false
     var metrics: PoolMetrics
     var retryBudget: RetryBudget
     private let waiters = PoolWaitQueue()
     private var isServing = false
     /// The requests waiting for a backend to recover; created on first use.
-    var returnWatch: BackendRecoveryQueue?
+    var recoveryQueue: BackendRecoveryQueue?
     /// Sends requests mirrored to this pool; created on first use.
-    private var mirrorLane: MirrorSender?
+    private var mirrorSender: MirrorSender?
     /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.
     private(set) var http2: HTTP2ConnectionPool?
 
     /// Whether idle connections may be dedicated to a client or host, by configuration or by NTLM pinning.
-    var keepsApart: Bool
+    var hasDedicatedConnections: Bool
 
     /// Whether a reload has replaced this pool.
     ///
@@ -47,27 +47,27 @@ final class LoopPool: @unchecked Sendable {
         self.worker = worker
         self.shared = shared
         self.settings = shared.settings
-        self.keepsApart = shared.settings.keepsApart
+        self.hasDedicatedConnections = shared.settings.partitionsConnections
         self.snapshot = snapshot
         // Share the counters, so that requests still running on the previous pool are counted here.
-        self.list = previous.map { LoopBackends(snapshot.roster, previous: $0.list ?? $0.makeList()) }
+        self.list = previous.map { LoopBackends(snapshot.backendList, previous: $0.list ?? $0.makeList()) }
         self.metrics = previous?.metrics ?? PoolMetrics()
         self.retryBudget = RetryBudget(percent: shared.settings.retryBudget, loops: worker.loopCount)
-        if shared.settings.isHTTP2 || shared.settings.agreesOnProtocol { self.http2 = HTTP2ConnectionPool(pool: self) }
+        if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol { self.http2 = HTTP2ConnectionPool(pool: self) }
     }
 
     /// The current backends, in order.
-    var backends: [LoopBackend] { self.list?.present ?? self.makeList().present }
+    var backends: [LoopBackend] { self.list?.current ?? self.makeList().current }
 
     /// The current backends, or none if this loop has never used the pool.
-    var usedBackends: [LoopBackend] { self.list?.present ?? [] }
+    var usedBackends: [LoopBackend] { self.list?.current ?? [] }
 
     @inline(never)
     private func makeList() -> LoopBackends {
-        let list = LoopBackends(self.snapshot.roster)
-        for (index, backend) in list.present.enumerated() {
-            (backend.isLeft, backend.hasEndedStreams) = (
-                self.snapshot.mustLeave(index), self.snapshot.endsStreams[index]
+        let list = LoopBackends(self.snapshot.backendList)
+        for (index, backend) in list.current.enumerated() {
+            (backend.hasFailedOver, backend.hasEndedStreams) = (
+                self.snapshot.shouldFailOver(index), self.snapshot.endsStreams[index]
             )
         }
         self.list = list
@@ -75,28 +75,28 @@ final class LoopPool: @unchecked Sendable {
     }
 
     /// The accumulated counters of removed backends.
-    var formerCounts: BackendCounts { self.list?.formerCounts ?? BackendCounts() }
+    var removedCounts: BackendCounts { self.list?.removedCounts ?? BackendCounts() }
 
     /// Installs a new snapshot and retries queued requests against it.
     func publish(_ snapshot: PoolSnapshot) {
-        let roster = self.snapshot.roster
+        let roster = self.snapshot.backendList
         self.snapshot = snapshot
-        if snapshot.roster !== roster {
-            for backend in self.list?.apply(snapshot.roster) ?? [] { self.part(with: backend) }
+        if snapshot.backendList !== roster {
+            for backend in self.list?.apply(snapshot.backendList) ?? [] { self.finish(with: backend) }
         }
-        let wasCalm = self.isCalm
-        self.isCalm = snapshot.isCalm
-        if !wasCalm || !self.isCalm { self.leaveBackends() }
-        self.serveOrPassOn()
-        if snapshot.isUsable.contains(true) { self.returnWatch?.tryFirst() }
+        let wasSteady = self.isSteady
+        self.isSteady = snapshot.isSteady
+        if !wasSteady || !self.isSteady { self.evacuateBackends() }
+        self.serveQueueOrWakePeer()
+        if snapshot.isUsable.contains(true) { self.recoveryQueue?.tryFirst() }
     }
 
     /// Removes idle connections, exchanges and TCP streams from backends that should no longer have them.
-    private func leaveBackends() {
+    private func evacuateBackends() {
         for (index, backend) in self.usedBackends.enumerated() where !self.snapshot.keepsConnections[index] {
-            self.dropIdle(backend)
+            self.closeIdle(backend)
         }
-        self.leaveDeadBackends()
+        self.failOverFromDownBackends()
         for (index, backend) in self.usedBackends.enumerated() {
             let isEnd = self.snapshot.endsStreams[index]
             let isNew = isEnd && !backend.hasEndedStreams
@@ -113,28 +113,28 @@ final class LoopPool: @unchecked Sendable {
     /// Cleans up after a removed backend.
     ///
     /// Its active requests run to completion.
-    private func part(with backend: LoopBackend) {
-        self.dropIdle(backend)
-        for listener in self.worker.listeners { listener.streamCounters.part(with: backend.shared) }
+    private func finish(with backend: LoopBackend) {
+        self.closeIdle(backend)
+        for listener in self.worker.listeners { listener.streamCounters.finish(with: backend.shared) }
     }
 
     /// Fails over exchanges from newly down backends, since a hung backend would hold them until they time out.
-    func leaveDeadBackends() {
+    func failOverFromDownBackends() {
         for (index, backend) in self.usedBackends.enumerated() {
-            let isLeft = self.snapshot.mustLeave(index)
-            let isNew = isLeft && !backend.isLeft
-            backend.isLeft = isLeft
-            if isNew { self.worker.moveExchanges(from: backend, of: self) }
+            let isLeft = self.snapshot.shouldFailOver(index)
+            let isNew = isLeft && !backend.hasFailedOver
+            backend.hasFailedOver = isLeft
+            if isNew { self.worker.failOverExchanges(from: backend, of: self) }
         }
     }
 
     /// Retires the pool after a reload, moving queued requests to its successor, if any.
     func retire(successor: LoopPool?) {
         self.isRetired = true
-        self.dropAllIdle()
-        while let client = self.waiters.first ?? self.returnWatch?.first { client.move(to: successor) }
+        self.closeAllIdle()
+        while let client = self.waiters.first ?? self.recoveryQueue?.first { client.move(to: successor) }
         // Loops apply a reload one by one, so requests queued on updated loops have missed the slots freed here.
-        self.roomCame()
+        self.slotFreed()
     }
 
     // MARK: Connections
@@ -142,7 +142,7 @@ final class LoopPool: @unchecked Sendable {
     /// Takes the most recently used idle connection to a backend, if any.
     func leaseIdle(backend: LoopBackend) -> UpstreamHandler? {
         while let upstream = backend.idle.popLast() {
-            self.leftIdle(upstream)
+            self.removedFromIdle(upstream)
             if upstream.isOpen {
                 self.worker.timers.clear(upstream)
                 return upstream
@@ -152,19 +152,19 @@ final class LoopPool: @unchecked Sendable {
     }
 
     /// Takes the most recently used idle connection that matches a condition.
-    func takeIdle(backend: LoopBackend, where isMeant: (UpstreamHandler) -> Bool) -> UpstreamHandler? {
-        guard let index = backend.idle.lastIndex(where: isMeant) else { return nil }
-        return self.leftIdle(backend.idle.remove(at: index))
+    func takeIdle(backend: LoopBackend, where matches: (UpstreamHandler) -> Bool) -> UpstreamHandler? {
+        guard let index = backend.idle.lastIndex(where: matches) else { return nil }
+        return self.removedFromIdle(backend.idle.remove(at: index))
     }
 
     /// Takes the least recently used idle connection.
     func takeOldestIdle(backend: LoopBackend) -> UpstreamHandler? {
-        backend.idle.isEmpty ? nil : self.leftIdle(backend.idle.removeFirst())
+        backend.idle.isEmpty ? nil : self.removedFromIdle(backend.idle.removeFirst())
     }
 
     /// Updates the count of extra connections when one stops being idle.
     @discardableResult
-    private func leftIdle(_ upstream: UpstreamHandler) -> UpstreamHandler {
+    private func removedFromIdle(_ upstream: UpstreamHandler) -> UpstreamHandler {
         if upstream.isExtra {
             upstream.isExtra = false
             self.worker.extraConnections -= 1
@@ -173,18 +173,18 @@ final class LoopPool: @unchecked Sendable {
     }
 
     /// The idle timeout in nanoseconds for connections beyond the `keepalive` limit, which absorbs bursts.
-    private static let extraTime: UInt64 = 1_000_000_000
+    private static let extraIdleTimeout: UInt64 = 1_000_000_000
 
     /// Keeps a connection alive for reuse, but only briefly if it exceeds the `keepalive` limit.
     ///
     /// A pinned connection always gets the full timeout, since no other can replace it.
-    func keep(_ upstream: UpstreamHandler, now: UInt64) {
+    func returnToPool(_ upstream: UpstreamHandler, now: UInt64) {
         upstream.exchange = nil
-        if self.settings.keepsApart, !upstream.isStream { self.makeRoom(for: upstream) }
+        if self.settings.partitionsConnections, !upstream.isStream { self.evictOldestIdle(for: upstream) }
         let backend = upstream.backend
         let isExtra = backend.idle.count >= self.settings.keepalive
-        guard upstream.isOpen, !upstream.isStream, self.lane(to: backend) == nil,
-            upstream.generation == backend.generation, self.mayKeep(backend: backend), backend.shared.mayKeep(now: now),
+        guard upstream.isOpen, !upstream.isStream, self.connectionPool(to: backend) == nil,
+            upstream.generation == backend.generation, self.allowsKeepAlive(backend: backend), backend.shared.allowsKeepAlive(now: now),
             !isExtra || self.worker.mayKeepExtra
         else {
             upstream.close()
@@ -196,8 +196,8 @@ final class LoopPool: @unchecked Sendable {
             self.worker.extraConnections += 1
         }
         backend.idle.append(upstream)
-        let isBrief = isExtra && upstream.login == nil
-        let time = isBrief ? min(Self.extraTime, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
+        let isBrief = isExtra && upstream.pinnedTo == nil
+        let time = isBrief ? min(Self.extraIdleTimeout, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
         self.worker.timers.set(upstream, now: now, after: time)
         upstream.resumeReading()
     }
@@ -205,42 +205,42 @@ final class LoopPool: @unchecked Sendable {
     /// Removes an idle connection that has closed.
     func removeIdle(_ upstream: UpstreamHandler) {
         if let index = upstream.backend.idle.lastIndex(where: { $0 === upstream }) {
-            self.leftIdle(upstream.backend.idle.remove(at: index))
+            self.removedFromIdle(upstream.backend.idle.remove(at: index))
         }
     }
 
     /// Closes a backend's idle connections.
-    func dropIdle(_ backend: LoopBackend) {
+    func closeIdle(_ backend: LoopBackend) {
         let connections = backend.idle
         backend.idle = []
-        for upstream in connections { self.leftIdle(upstream).close() }
-        self.mirrorLane?.dropIdle(backend)
-        self.http2?.drop(backend)
+        for upstream in connections { self.removedFromIdle(upstream).close() }
+        self.mirrorSender?.closeIdle(backend)
+        self.http2?.drain(backend)
         // The backend may restart with different protocol support.
-        backend.speaksText = false
-        backend.lacksTunnels = false
+        backend.usesHTTP1 = false
+        backend.lacksExtendedConnect = false
     }
 
-    func useMirrorLane() -> MirrorSender {
-        if let lane = self.mirrorLane { return lane }
-        let lane = MirrorSender(pool: self)
-        self.mirrorLane = lane
-        return lane
+    func ensureMirrorSender() -> MirrorSender {
+        if let connectionPool = self.mirrorSender { return connectionPool }
+        let connectionPool = MirrorSender(pool: self)
+        self.mirrorSender = connectionPool
+        return connectionPool
     }
 
-    func dropAllIdle() {
-        for backend in self.usedBackends { self.dropIdle(backend) }
+    func closeAllIdle() {
+        for backend in self.usedBackends { self.closeIdle(backend) }
     }
 
     /// Prevents the reuse of all existing connections after the CA or client certificate changes.
-    func renewConnections() {
-        for backend in self.usedBackends { self.renewConnections(to: backend) }
+    func invalidateConnections() {
+        for backend in self.usedBackends { self.invalidateConnections(to: backend) }
     }
 
     /// Prevents the reuse of existing connections to a backend, such as after an address change.
-    func renewConnections(to backend: LoopBackend) {
-        backend.renew()
-        self.dropIdle(backend)
+    func invalidateConnections(to backend: LoopBackend) {
+        backend.invalidateConnections()
+        self.closeIdle(backend)
     }
 
     /// Returns the number of idle HTTP/1.1 and HTTP/2 connections to a backend.
@@ -249,7 +249,7 @@ final class LoopPool: @unchecked Sendable {
     }
 
     /// Whether connections to a backend may be kept idle.
-    func mayKeep(backend: LoopBackend) -> Bool {
+    func allowsKeepAlive(backend: LoopBackend) -> Bool {
         guard let index = backend.index, self.settings.keepalive > 0 else { return false }
         return self.snapshot.keepsConnections[index] && !self.worker.isStopped && !self.isRetired
     }
@@ -278,7 +278,7 @@ final class LoopPool: @unchecked Sendable {
             return .full
         case .none:
             self.shared.slots?.release()
-            if self.roster.isIncomplete { self.shared.seek(now: now) }
+            if self.roster.isIncomplete { self.shared.requestResolution(now: now) }
             return .none
         }
     }
@@ -295,14 +295,14 @@ final class LoopPool: @unchecked Sendable {
             load.decrement()
         }
         self.shared.slots?.release()
-        self.roomCame()
+        self.slotFreed()
     }
 
     // MARK: Waiting requests
 
     /// Puts a request, or a connection, into the queue; false when the queue is full.
     func enqueue(_ client: any PoolWaiter) -> Bool {
-        guard self.shared.enterQueue(loop: self.worker.index, since: client.cameAt) else { return false }
+        guard self.shared.enterQueue(loop: self.worker.index, since: client.arrivalTime) else { return false }
         self.waiters.insert(client)
         return true
     }
@@ -323,17 +323,17 @@ final class LoopPool: @unchecked Sendable {
     var latest: LoopPool { self.isRetired ? self.successor ?? self : self }
 
     /// Offers a freed slot to the queued requests of this pool or its successor.
-    private func roomCame() {
+    private func slotFreed() {
         let pool = self.isRetired ? self.successor : self
-        guard let pool, pool.roster.hasLimits, pool.shared.someoneWaitsAfterRelease() else { return }
-        pool.offerRoom()
+        guard let pool, pool.roster.hasLimits, pool.shared.hasWaitersAfterRelease() else { return }
+        pool.dispatchQueued()
     }
 
     /// Lets the loop with the oldest queued request try to take a free slot.
-    func offerRoom() {
+    func dispatchQueued() {
         guard let loop = self.shared.loopWithOldest(preferring: self.worker.index) else { return }
         if loop == self.worker.index {
-            self.serveOrPassOn()
+            self.serveQueueOrWakePeer()
         } else {
             self.worker.wakeWaiting(self.shared, loop: loop)
         }
@@ -342,7 +342,7 @@ final class LoopPool: @unchecked Sendable {
     /// Serves this loop's waiting requests, and wakes another loop when there may be free slots left.
     ///
     /// The requests that a slot was meant for may be gone in the meantime, or may have tried that backend before.
-    func serveOrPassOn() {
+    func serveQueueOrWakePeer() {
         guard self.serveWaiting(), self.shared.waiting > 0, let loop = self.shared.loop(behind: self.worker.index)
         else {
             return
@@ -366,7 +366,7 @@ final class LoopPool: @unchecked Sendable {
                 return false
             } else {
                 // This request has already tried the backends with free slots, but later requests may use them.
-                candidate = client.waitingAfter
+                candidate = client.nextWaiter
             }
         }
         return true

@@ -4,12 +4,12 @@ protocol PoolWaiter: AnyObject {
     /// The arrival time in monotonic nanoseconds.
     ///
     /// The oldest waiter is served first.
-    var cameAt: UInt64 { get }
+    var arrivalTime: UInt64 { get }
 
     // Links of the pool's queue.
     var isWaiting: Bool { get set }
-    var waitingAfter: (any PoolWaiter)? { get set }
-    var waitingBefore: (any PoolWaiter)? { get set }
+    var nextWaiter: (any PoolWaiter)? { get set }
+    var previousWaiter: (any PoolWaiter)? { get set }
 
     /// Tries to pick a backend again, and returns false to keep waiting.
     func retryPick() -> Bool

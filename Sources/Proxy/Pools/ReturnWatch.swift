@@ -14,7 +14,7 @@ final class BackendRecoveryQueue: TimedObject {
     private let waiters = PoolWaitQueue()
     private var count = 0
     /// Whether the pool's last connection attempt succeeded.
-    var isReached = false
+    var isReachable = false
 
     init(of pool: LoopPool) { self.pool = pool }
 
@@ -37,7 +37,7 @@ final class BackendRecoveryQueue: TimedObject {
 
     override func deadlineReached(now: UInt64) {
         // Bound the loop: a request that finds no backend returns to the head of the queue.
-        for _ in 0..<(self.isReached ? self.count : 1) { self.tryFirst() }
+        for _ in 0..<(self.isReachable ? self.count : 1) { self.tryFirst() }
         if self.count > 0 { self.setTimer() }
     }
 
@@ -54,20 +54,20 @@ extension LoopPool {
     /// Queues a request until a backend recovers.
     ///
     /// Returns false if the queue is full or the outage is too long for a restart.
-    func awaitReturn(_ client: any PoolWaiter, isAgain: Bool, now: UInt64) -> Bool {
+    func awaitRecovery(_ client: any PoolWaiter, hasWaited: Bool, now: UInt64) -> Bool {
         let outage = self.shared.outage
-        outage.note(now: now)
-        guard isAgain || outage.isRecent(now: now), outage.enter(limit: self.settings.queueLimit - self.shared.waiting)
+        outage.begin(now: now)
+        guard hasWaited || outage.isRecent(now: now), outage.enter(limit: self.settings.queueLimit - self.shared.waiting)
         else { return false }
-        let watch = self.returnWatch ?? BackendRecoveryQueue(of: self)
-        self.returnWatch = watch
-        watch.insert(client)
+        let queue = self.recoveryQueue ?? BackendRecoveryQueue(of: self)
+        self.recoveryQueue = queue
+        queue.insert(client)
         return true
     }
 
     /// Ends the outage after a successful connection.
     func backendReached() {
         self.shared.outage.end()
-        self.returnWatch?.isReached = true
+        self.recoveryQueue?.isReachable = true
     }
 }

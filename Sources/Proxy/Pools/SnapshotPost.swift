@@ -7,8 +7,8 @@ import NIOCore
 final class SnapshotPublisher: @unchecked Sendable {
     private let workers: [Worker]
     /// The snapshots collected during a batch.
-    private var held: [(snapshot: PoolSnapshot, pool: SharedPool)] = []
-    private var isHolding = false
+    private var pending: [(snapshot: PoolSnapshot, pool: SharedPool)] = []
+    private var isBatching = false
 
     init(to workers: [Worker]) {
         self.workers = workers
@@ -16,22 +16,22 @@ final class SnapshotPublisher: @unchecked Sendable {
 
     /// Hands a snapshot to all event loops.
     func publish(_ snapshot: PoolSnapshot, for pool: SharedPool) {
-        self.held.append((snapshot, pool))
-        if !self.isHolding { self.send() }
+        self.pending.append((snapshot, pool))
+        if !self.isBatching { self.send() }
     }
 
     /// Delivers everything that `body` publishes in one batch, since waking the event loops is much of the cost.
-    func together(_ body: () -> Void) {
-        self.isHolding = true
+    func batch(_ body: () -> Void) {
+        self.isBatching = true
         body()
-        self.isHolding = false
+        self.isBatching = false
         self.send()
     }
 
     private func send() {
-        guard !self.held.isEmpty else { return }
-        let snapshots = self.held
-        self.held = []
+        guard !self.pending.isEmpty else { return }
+        let snapshots = self.pending
+        self.pending = []
         for worker in self.workers {
             worker.eventLoop.execute { for (snapshot, pool) in snapshots { worker.publish(snapshot, for: pool) } }
         }

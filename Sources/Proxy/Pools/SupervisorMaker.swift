@@ -8,9 +8,9 @@ import NIOCore
 /// Creates pool supervisors and connects them to the event loops.
 struct PoolSupervisorFactory: Sendable {
     let workers: [Worker]
-    let post: SnapshotPublisher
+    let publisher: SnapshotPublisher
     let controlLoop: any EventLoop
-    let surroundings: PoolEnvironment
+    let environment: PoolEnvironment
     let logger: Logger
 
     /// Creates a supervisor without starting it.
@@ -27,35 +27,35 @@ struct PoolSupervisorFactory: Sendable {
         let shared = SharedPool(
             pool: pool,
             loops: self.workers.count,
-            isClustered: self.surroundings.isClustered,
+            isClustered: self.environment.isClustered,
             stickyKeys: stickyKeys,
             tls: tls,
             previous: previous?.shared,
-            connectFailures: self.surroundings.connectFailures
+            connectFailures: self.environment.connectFailures
         )
-        let (workers, post) = (self.workers, self.post)
+        let (workers, publisher) = (self.workers, self.publisher)
         let supervisor = PoolSupervisor(
             shared: shared,
-            surroundings: self.surroundings,
+            environment: self.environment,
             eventLoop: self.controlLoop,
             logger: self.logger,
             seed: seed,
             previous: previous,
             loops: PoolSupervisor.EventLoopCallbacks(
-                publish: { post.publish($0, for: shared) },
-                offerRoom: {
+                publish: { publisher.publish($0, for: shared) },
+                wakeQueuedRequests: {
                     guard shared.waiting > 0, let worker = workers.first else { return }
-                    worker.eventLoop.execute { worker.offerRoom(in: shared) }
+                    worker.eventLoop.execute { worker.dispatchQueued(in: shared) }
                 },
                 endStreams: { backend in
                     for worker in workers { worker.eventLoop.execute { worker.streams.end(at: backend) } }
                 },
-                moved: { backend in
+                addressesChanged: { backend in
                     for worker in workers { worker.eventLoop.execute { worker.backendMoved(backend, of: shared) } }
                 },
-                closeKept: { [controlLoop] backend, done in
+                closeIdleConnections: { [controlLoop] backend, done in
                     let counts = workers.map { worker in
-                        worker.eventLoop.submit { worker.closeKept(to: backend, of: shared) }
+                        worker.eventLoop.submit { worker.closeIdleConnections(to: backend, of: shared) }
                     }
                     EventLoopFuture.whenAllSucceed(counts, on: controlLoop).whenComplete { result in
                         done((try? result.get())?.contains { $0 > 0 } ?? false)
@@ -64,7 +64,7 @@ struct PoolSupervisorFactory: Sendable {
             )
         )
         shared.onFailures { [weak supervisor, controlLoop] backend, last in
-            controlLoop.execute { [weak supervisor] in supervisor?.failuresReached(backend: backend, last) }
+            controlLoop.execute { [weak supervisor] in supervisor?.failureThresholdReached(backend: backend, last) }
         }
         return supervisor
     }

@@ -9,30 +9,30 @@ final class PoolWaitQueue {
     private unowned(unsafe) var last: (any PoolWaiter)?
 
     /// The arrival time of the oldest waiter in monotonic nanoseconds, or `UInt64.max` if there is none.
-    var oldest: UInt64 { self.first?.cameAt ?? .max }
+    var oldest: UInt64 { self.first?.arrivalTime ?? .max }
 
     /// Inserts a waiter, which must not be queued yet, in arrival order.
     func insert(_ client: any PoolWaiter) {
         client.isWaiting = true
         var before = self.last
-        while let last = before, last.cameAt > client.cameAt { before = last.waitingBefore }
-        let after = before.map(\.waitingAfter) ?? self.first
-        client.waitingBefore = before
-        client.waitingAfter = after
-        if let before { before.waitingAfter = client } else { self.first = client }
-        if let after { after.waitingBefore = client } else { self.last = client }
+        while let last = before, last.arrivalTime > client.arrivalTime { before = last.previousWaiter }
+        let after = before.map(\.nextWaiter) ?? self.first
+        client.previousWaiter = before
+        client.nextWaiter = after
+        if let before { before.nextWaiter = client } else { self.first = client }
+        if let after { after.previousWaiter = client } else { self.last = client }
     }
 
     /// Removes a client; false when it is not in the list.
     func remove(_ client: any PoolWaiter) -> Bool {
         guard client.isWaiting else { return false }
         client.isWaiting = false
-        let before = client.waitingBefore
-        let after = client.waitingAfter
-        client.waitingBefore = nil
-        client.waitingAfter = nil
-        if let before { before.waitingAfter = after } else { self.first = after }
-        if let after { after.waitingBefore = before } else { self.last = before }
+        let before = client.previousWaiter
+        let after = client.nextWaiter
+        client.previousWaiter = nil
+        client.nextWaiter = nil
+        if let before { before.nextWaiter = after } else { self.first = after }
+        if let after { after.previousWaiter = before } else { self.last = before }
         return true
     }
 }

@@ -28,7 +28,7 @@ struct ListenerMetrics: Sendable {
     var datagrams = DatagramMetrics()
 
     /// Redirects and fixed responses, by status.
-    private(set) var answers: [Int: UInt64] = [:]
+    private(set) var directResponses: [Int: UInt64] = [:]
 
     /// Requests by the index of the route that they matched; taken from ``RouteCounts`` for a report.
     var routes: [UInt64] = []
@@ -37,7 +37,7 @@ struct ListenerMetrics: Sendable {
         self.packets[outcome.rawValue] &+= UInt64(count)
     }
 
-    mutating func countAnswer(status: Int) { self.answers[status, default: 0] &+= 1 }
+    mutating func countDirectResponse(status: Int) { self.directResponses[status, default: 0] &+= 1 }
 
     mutating func merge(_ other: ListenerMetrics) {
         self.connections += other.connections
@@ -45,7 +45,7 @@ struct ListenerMetrics: Sendable {
         self.accepted &+= other.accepted
         self.acceptFailures &+= other.acceptFailures
         for (index, count) in other.reasons.enumerated() { self.reasons[index] &+= count }
-        self.answers.merge(other.answers) { $0 &+ $1 }
+        self.directResponses.merge(other.directResponses) { $0 &+ $1 }
         while self.routes.count < other.routes.count { self.routes.append(0) }
         for (index, count) in other.routes.enumerated() { self.routes[index] &+= count }
         self.datagrams.merge(other.datagrams)
@@ -64,7 +64,7 @@ extension ListenerReport {
         self.accepted = Int(clamping: metrics.accepted)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
         self.reasons = metrics.reasons.named(LocalResponseReason.names)
-        for (status, count) in metrics.answers { self.answers["\(status)"] = Int(clamping: count) }
+        for (status, count) in metrics.directResponses { self.localResponses["\(status)"] = Int(clamping: count) }
         self.handshakeFailures = metrics.handshakeFailures.named(HandshakeFailure.allCases.map(\.name))
         let versions = HTTPVersion.allCases.filter { metrics.versions[$0.rawValue] > 0 }.map {
             VersionCount("\($0.number)", requests: Int(clamping: metrics.versions[$0.rawValue]))

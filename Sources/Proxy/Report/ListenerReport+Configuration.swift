@@ -90,7 +90,7 @@ extension Route.Host {
 extension Route {
     fileprivate func destination(pools: [String]) -> String {
         guard self.files != nil else { return self.target.summary(pools: pools) }
-        return self.target == .respond(Self.missingFile) ? "files" : "files, \(self.target.summary(pools: pools))"
+        return self.target == .respond(Self.notFoundResponse) ? "files" : "files, \(self.target.summary(pools: pools))"
     }
 }
 

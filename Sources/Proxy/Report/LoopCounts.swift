@@ -14,7 +14,7 @@ struct MergedLoopMetrics: Sendable {
     /// Each entry retains its backend so that the identifier cannot be reused.
     var backends: [ObjectIdentifier: LoopBackendCounts] = [:]
     /// The counters of removed backends, by pool.
-    var former: [String: BackendCounts] = [:]
+    var removed: [String: BackendCounts] = [:]
     var listeners: [String: ListenerMetrics] = [:]
     var streams: [String: StreamTotals] = [:]
     var exchanges = 0
@@ -31,7 +31,7 @@ struct MergedLoopMetrics: Sendable {
         self.pools.reserveCapacity(part.pools.count)
         for pool in part.pools {
             self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
-            if pool.former != BackendCounts() { self.former[pool.name, default: BackendCounts()].add(pool.former) }
+            if pool.removed != BackendCounts() { self.removed[pool.name, default: BackendCounts()].add(pool.removed) }
             for backend in pool.backends {
                 let key = ObjectIdentifier(backend.backend)
                 if self.backends[key]?.add(backend) == nil { self.backends[key] = backend }
@@ -45,11 +45,11 @@ struct MergedLoopMetrics: Sendable {
     }
 
     /// Counts backends as removed if they are in none of these lists, even if an event loop still has them.
-    mutating func part(except rosters: [PoolBackendList]) {
+    mutating func foldRemovedBackends(except rosters: [PoolBackendList]) {
         guard !self.backends.isEmpty else { return }
-        let present = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
-        for (key, sum) in self.backends where !present.contains(key) {
-            self.former[sum.pool, default: BackendCounts()].add(sum.counts)
+        let current = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
+        for (key, sum) in self.backends where !current.contains(key) {
+            self.removed[sum.pool, default: BackendCounts()].add(sum.counts)
         }
     }
 }
@@ -79,7 +79,7 @@ private struct LoopMetricsSnapshot: Sendable {
     struct Pool: Sendable {
         let name: String
         let metrics: PoolMetrics
-        let former: BackendCounts
+        let removed: BackendCounts
         let backends: [LoopBackendCounts]
     }
 
@@ -105,8 +105,8 @@ private struct LoopMetricsSnapshot: Sendable {
                     sessions: sessions
                 )
             }
-            let (metrics, former) = (pool.metrics, pool.formerCounts)
-            return Pool(name: pool.settings.name, metrics: metrics, former: former, backends: backends)
+            let (metrics, removed) = (pool.metrics, pool.removedCounts)
+            return Pool(name: pool.settings.name, metrics: metrics, removed: removed, backends: backends)
         }
         let listeners = selection.hasListeners ? worker.listeners : []
         self.listeners = listeners.map { ($0.name, $0.reportedMetrics, $0.streamCounters.totals) }
@@ -125,7 +125,7 @@ struct LoopBackendCounts: Sendable {
     mutating func add(_ other: LoopBackendCounts) {
         self.counts.add(other.counts)
         self.idle += other.idle
-        if let sessions = other.sessions { self.sessions = self.sessions?.united(with: sessions) ?? sessions }
+        if let sessions = other.sessions { self.sessions = self.sessions?.merged(with: sessions) ?? sessions }
         guard let duration = other.duration else { return }
         if self.duration?.merge(duration) == nil { self.duration = duration }
     }

@@ -9,7 +9,7 @@ struct PoolMetrics: Sendable {
     /// Local errors and aborts, by ``AnswerReason``.
     var reasons = SparseCounts()
     /// Rejected backend responses, by the rule they violated.
-    var faults: [String: UInt64] = [:]
+    var invalidResponses: [String: UInt64] = [:]
     /// From the end of a request's head to the end of its response.
     var duration = DurationHistogram()
     var requestBytes: UInt64 = 0
@@ -36,7 +36,7 @@ struct PoolMetrics: Sendable {
     mutating func merge(_ other: PoolMetrics) {
         self.responses.merge(other.responses)
         self.reasons.merge(other.reasons)
-        self.faults.merge(other.faults, uniquingKeysWith: &+)
+        self.invalidResponses.merge(other.invalidResponses, uniquingKeysWith: &+)
         if self.sessions.isEmpty {
             self.sessions = other.sessions
         } else {
@@ -80,7 +80,7 @@ extension PoolReport {
         for (reason, count) in metrics.reasons.all {
             self.reasons["\(LocalResponseReason.names[reason])"] = Int(clamping: count)
         }
-        self.faults = metrics.faults.mapValues { Int(clamping: $0) }
+        self.invalidResponses = metrics.invalidResponses.mapValues { Int(clamping: $0) }
         self.duration = metrics.duration.report
         self.requestBytes = Int(clamping: metrics.requestBytes)
         self.responseBytes = Int(clamping: metrics.responseBytes)
@@ -89,7 +89,7 @@ extension PoolReport {
         self.sessions = Dictionary(uniqueKeysWithValues: sessions)
         self.mirrors = Int(clamping: metrics.mirrors)
         self.mirrorsDropped = Int(clamping: metrics.mirrorsDropped)
-        self.retriesRefused = Int(clamping: metrics.retriesRefused)
+        self.retriesRejected = Int(clamping: metrics.retriesRefused)
         self.traffic = self.traffic(durations: metrics.duration.counts)
     }
 
@@ -98,14 +98,14 @@ extension PoolReport {
     /// Without request durations, connections count as requests.
     private func traffic(durations: [UInt64]) -> TrafficStats {
         let inFlight = self.backends.reduce(0) { $0 + $1.inFlight.local }
-        let answered = durations.reduce(0, &+)
-        guard answered > 0 else {
-            let all = self.backends.map(\.counts) + [self.former]
+        let completed = durations.reduce(0, &+)
+        guard completed > 0 else {
+            let all = self.backends.map(\.counts) + [self.removedCounts]
             let (requests, failures) = all.reduce((0, 0)) { ($0.0 + $1.requests, $0.1 + $1.failures) }
             return TrafficStats(requests: UInt64(requests), failures: UInt64(failures), inFlight: inFlight)
         }
         let errors = self.responses.reduce(0) { $1.key >= "500" ? $0 + $1.value : $0 }
-        return TrafficStats(requests: answered, failures: UInt64(errors), inFlight: inFlight, durations: durations)
+        return TrafficStats(requests: completed, failures: UInt64(errors), inFlight: inFlight, durations: durations)
     }
 }
 

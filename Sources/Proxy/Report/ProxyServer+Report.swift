@@ -15,7 +15,7 @@ import Tracing
 
 extension ProxyServer {
     /// The number of pools per report batch, which bounds memory use and the work per event loop iteration.
-    static let reportedPoolsMax = 128
+    static let reportBatchSize = 128
 
     /// A copy of one pool supervisor's state.
     private struct SupervisorState: Sendable {
@@ -24,19 +24,19 @@ extension ProxyServer {
         let backends: [SupervisedBackend]
         let formerChecks: HealthCheckCounters
         /// Each backend's in-flight requests from other members.
-        let elsewhere: [Int]
+        let remoteInFlight: [Int]
         /// The fraction of its weight that each backend gets during slow start.
-        let warmth: [Double]
+        let slowStartFactors: [Double]
         let leaving: [RemovedBackend]
 
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
-            self.roster = supervisor.roster
+            self.roster = supervisor.backendList
             self.backends = withBackends ? supervisor.backends : []
-            self.formerChecks = supervisor.formerChecks
-            self.elsewhere = self.backends.indices.map(supervisor.inFlightElsewhere)
+            self.formerChecks = supervisor.removedCheckCounts
+            self.remoteInFlight = self.backends.indices.map(supervisor.remoteInFlightCount)
             let now = supervisor.now()
-            self.warmth = self.backends.indices.map { supervisor.warmth($0, now: now) }
-            self.leaving = supervisor.leaving.filter { $0.shared.load.inFlight > 0 }
+            self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor($0, now: now) }
+            self.leaving = supervisor.removedBackends.filter { $0.shared.load.inFlight > 0 }
         }
     }
 
@@ -59,8 +59,8 @@ extension ProxyServer {
             (state.supervisors, state.describeListeners(), state.listeners)
         }
         var report = NodeReport()
-        for start in stride(from: 0, to: supervisors.count, by: Self.reportedPoolsMax) {
-            let some = Array(supervisors.dropFirst(start).prefix(Self.reportedPoolsMax))
+        for start in stride(from: 0, to: supervisors.count, by: Self.reportBatchSize) {
+            let some = Array(supervisors.dropFirst(start).prefix(Self.reportBatchSize))
             let pools = await self.reports(of: some, from: start, isWhole: isWhole)
             for pool in pools { report.traffic += pool.traffic }
             take(pools)
@@ -77,7 +77,7 @@ extension ProxyServer {
             if !tls.identities.isEmpty {
                 listener.handshakes = Int(clamping: counts.listeners[listener.name]?.handshakes ?? 0)
             }
-            listener.listEnds = tls.listEnds
+            listener.crlExpiries = tls.crlExpiries
             return listener
         }
         report.certificates += supervisors.compactMap { supervisor in
@@ -85,13 +85,13 @@ extension ProxyServer {
             return pool.tls?.identity.map { CertificateInUse($0, of: "pool \(pool.settings.name)") }
         }
         report.inFlight = counts.exchanges
-        report.addOwnTraffic()
-        let (losses, spans) = (self.accessLogCounts.now, self.spans.counts)
+        report.addLocalTraffic()
+        let (losses, spans) = (self.accessLogCounts.current, self.spans.counts)
         report.accessLogDroppedBytes = Int(clamping: losses.bytes)
         report.accessLogFailures = Int(clamping: losses.failures)
-        report.expressionsGivenUp = RegularExpression.givenUpCount
+        report.regexesOverBudget = RegularExpression.abortedMatchCount
         report.exportedSpans = Int(clamping: spans.exported)
-        report.lostSpans = ["refused": Int(clamping: spans.refused), "queue_full": Int(clamping: spans.dropped)]
+        report.lostSpans = ["refused": Int(clamping: spans.rejected), "queue_full": Int(clamping: spans.dropped)]
         return report
     }
 
@@ -109,7 +109,7 @@ extension ProxyServer {
         }
         // The control loop runs until the node has ended.
         let supervisions = (try? await gathered.get()) ?? []
-        counts.part(except: supervisions.map(\.roster))
+        counts.foldRemovedBackends(except: supervisions.map(\.roster))
         return zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }
     }
 
@@ -121,11 +121,11 @@ extension ProxyServer {
         guard let supervisor = supervisors.first(where: { $0.shared.settings.name == pool }),
             let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor) }).get()
         else { return nil }
-        func isMeant(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
+        func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
         let roster = supervision.roster
-        let meant = zip(roster.configured, roster.backends).filter { isMeant($0.0) }.map { ObjectIdentifier($0.1) }
-        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(pools: [pool], backends: Set(meant)))
-        return Self.backends(counts, supervision, where: isMeant)
+        let matching = zip(roster.configured, roster.backends).filter { matches($0.0) }.map { ObjectIdentifier($0.1) }
+        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(pools: [pool], backends: Set(matching)))
+        return Self.backends(counts, supervision, where: matches)
     }
 
     /// Returns the number of exchanges in flight, without building a full report.
@@ -142,7 +142,7 @@ extension ProxyServer {
 
     /// The number of health-checked backends with no local result yet, regardless of other members' reports.
     package var uncheckedCount: Int {
-        self.state.withLockedValue { $0.poolsOfReadiness() }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
+        self.state.withLockedValue { $0.readinessPools() }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
     }
 
     /// Whether every pool has a usable backend or has finished its first health checks.
@@ -152,7 +152,7 @@ extension ProxyServer {
 
     /// Names of pools marked `critical` that have no usable backend.
     package var criticalPoolsDown: [String] {
-        self.state.withLockedValue { $0.poolsOfReadiness() }
+        self.state.withLockedValue { $0.readinessPools() }
             .filter { $0.settings.isCritical && !$0.isServing.withLockedValue { $0 } }
             .map(\.settings.name)
     }
@@ -164,7 +164,7 @@ extension ProxyServer {
         pool.origin = shared.pool.origin
         pool.tls = shared.tls.map { $0.configured.verifies ? "verified" : "unverified" }
         pool.backends = Self.backends(counts, supervision) { _ in true }
-        pool.former = .init(counts.former[pool.name] ?? BackendCounts(), supervision.formerChecks)
+        pool.removedCounts = .init(counts.removed[pool.name] ?? BackendCounts(), supervision.formerChecks)
         pool.waiting = shared.waiting + shared.outage.waiting
         pool.add(counts.pools[pool.name] ?? PoolMetrics())
         return pool
@@ -179,7 +179,7 @@ extension ProxyServer {
         let (roster, now) = (supervision.roster, WallClock.milliseconds)
         // The wall-clock time at which the monotonic clock was 0.
         let origin = WallClock.nanoseconds &- NIODeadline.now().uptimeNanoseconds
-        let present = supervision.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
+        let current = supervision.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
             var backend = BackendReport(roster.configured[index], roster.backends[index])
             let sum = counts.backends[ObjectIdentifier(roster.backends[index])]
             let known = supervision.backends[index]
@@ -196,22 +196,22 @@ extension ProxyServer {
             )
             let overrides = known.overrides
             backend.weight = overrides.weight(configured: backend.configuredWeight)
-            backend.weightDecision = overrides.weight.flatMap { .init($0, now: now) { Int($0) } }
-            backend.drainDecision = overrides.drain.flatMap { .init($0, now: now) { $0 > 0 } }
+            backend.weightOverride = overrides.weight.flatMap { .init($0, now: now) { Int($0) } }
+            backend.drainOverride = overrides.drain.flatMap { .init($0, now: now) { $0 > 0 } }
             backend.state = BackendReport.State(rawValue: known.state.reportedName) ?? .down
-            backend.inFlight.cluster += supervision.elsewhere[index]
-            backend.warmth = Int(supervision.warmth[index] * 100)
+            backend.inFlight.cluster += supervision.remoteInFlight[index]
+            backend.slowStartPercent = Int(supervision.slowStartFactors[index] * 100)
             backend.keepsSessions = known.keepsSessions
             if known.keepsSessions { backend.sessions = sum?.sessions }
             backend.sessionsEnd = known.sessionsEnd.map { Int(clamping: $0 / 1_000) }
             backend.down = known.causes.first.map { cause in
-                .init(reason: cause.text, seconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
+                .init(reason: cause.message, seconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
             }
             return backend
         }
-        guard !supervision.leaving.isEmpty else { return present }
-        let names = Set(present.map(\.name))
-        return present
+        guard !supervision.leaving.isEmpty else { return current }
+        let names = Set(current.map(\.name))
+        return current
             + supervision.leaving.filter { isWanted($0.configured) && !names.contains($0.shared.name) }.map { leaving in
                 var backend = BackendReport(leaving.configured, leaving.shared)
                 backend.traffic.inFlight = UInt32(clamping: backend.inFlight.local)
@@ -222,9 +222,9 @@ extension ProxyServer {
 
 extension NodeReport {
     /// Adds locally generated responses to the total traffic.
-    fileprivate mutating func addOwnTraffic() {
+    fileprivate mutating func addLocalTraffic() {
         let own = self.listeners.reduce(0) { sum, listener in
-            sum + listener.answers.values.reduce(0, +) + listener.reasons.values.reduce(0, +)
+            sum + listener.localResponses.values.reduce(0, +) + listener.reasons.values.reduce(0, +)
         }
         self.traffic += TrafficStats(requests: UInt64(own), failures: 0, inFlight: 0)
         self.traffic.inFlight = UInt32(clamping: self.inFlight)

@@ -18,31 +18,31 @@ final class RequestRecorder {
     private var failures = HeavyHitterTable()
     private let salt = UInt64.random(in: .min ... .max)
 
-    func note(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
+    func record(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
         let status = exchange.record.status
         let hasFailed = status >= 400 || reason?.isBackendFailure == true
         self.requests &+= 1
-        if let client = exchange.connection.client.address?.subscriber {
+        if let client = exchange.connection.client.address?.clientNetwork {
             let hash = HashMixer.combine(client.high ^ self.salt, client.low)
             withUnsafeBytes(of: client) { text in
                 self.clients.count(hash, text: text)
                 if hasFailed { self.failingClients.count(hash, text: text) }
             }
         }
-        exchange.line.withParts { _, place, _ in
-            let place = UnsafeRawBufferPointer(rebasing: place.prefix(HeavyHitterTable.textMax - 2))
-            let hash = XXH64.hash(place, seed: self.salt)
-            self.paths.count(hash, text: place)
-            if hasFailed { self.countFailure(status, place, hash: hash) }
+        exchange.requestLine.withParts { _, hostAndPath, _ in
+            let hostAndPath = UnsafeRawBufferPointer(rebasing: hostAndPath.prefix(HeavyHitterTable.maxKeyLength - 2))
+            let hash = XXH64.hash(hostAndPath, seed: self.salt)
+            self.paths.count(hash, text: hostAndPath)
+            if hasFailed { self.countFailure(status, hostAndPath, hash: hash) }
         }
-        if !self.watches.isEmpty { for watch in self.watches { watch.note(exchange, reason, now: now) } }
+        if !self.watches.isEmpty { for watch in self.watches { watch.offer(exchange, reason, now: now) } }
     }
 
     /// Counts a failure under a key made of the two-byte status, the host and the path.
-    private func countFailure(_ status: Int, _ place: UnsafeRawBufferPointer, hash: UInt64) {
-        withUnsafeTemporaryAllocation(byteCount: place.count + 2, alignment: 2) { text in
+    private func countFailure(_ status: Int, _ hostAndPath: UnsafeRawBufferPointer, hash: UInt64) {
+        withUnsafeTemporaryAllocation(byteCount: hostAndPath.count + 2, alignment: 2) { text in
             text.storeBytes(of: UInt16(clamping: status), as: UInt16.self)
-            UnsafeMutableRawBufferPointer(rebasing: text[2...]).copyMemory(from: place)
+            UnsafeMutableRawBufferPointer(rebasing: text[2...]).copyMemory(from: hostAndPath)
             self.failures.count(HashMixer.combine(hash, UInt64(status)), text: UnsafeRawBufferPointer(text))
         }
     }
@@ -52,15 +52,15 @@ final class RequestRecorder {
         func client(_ text: UnsafeRawBufferPointer) -> String {
             BanSubject(client: text.loadUnaligned(as: IPAddress.self)).text
         }
-        func place(_ text: some Collection<UInt8>) -> String {
+        func hostAndPath(_ text: some Collection<UInt8>) -> String {
             text.isEmpty ? "(no valid request)" : String(decoding: text, as: UTF8.self)
         }
         var top = TopTraffic()
         (top.requests, self.requests) = (self.requests, 0)
         top.clients = self.clients.take(name: client)
         top.failingClients = self.failingClients.take(name: client)
-        top.paths = self.paths.take { place($0) }
-        top.failures = self.failures.take { "\($0.loadUnaligned(as: UInt16.self)) \(place($0.dropFirst(2)))" }
+        top.paths = self.paths.take { hostAndPath($0) }
+        top.failures = self.failures.take { "\($0.loadUnaligned(as: UInt16.self)) \(hostAndPath($0.dropFirst(2)))" }
         return top
     }
 }
@@ -77,7 +77,7 @@ extension ProxyServer {
     }
 
     /// Replaces the watches that receive finished requests.
-    package func use(_ watches: [RequestWatch]) {
+    package func setRequestWatches(_ watches: [RequestWatch]) {
         guard !self.state.withLockedValue({ $0.isShutDown }) else { return }
         for worker in self.workers { worker.eventLoop.execute { worker.requests.watches = watches } }
     }

@@ -14,7 +14,7 @@ struct RequestLine {
     mutating func clear() { (self.host, self.path, self.end) = (0, 0, 0) }
 
     @inline(__always)
-    mutating func keep(_ head: RequestHead, _ raw: UnsafeRawBufferPointer) {
+    mutating func store(_ head: RequestHead, _ raw: UnsafeRawBufferPointer) {
         let host = min(head.methodName.count, Self.limits.method)
         let path = host + min(head.host.count, Self.limits.host)
         let end = min(path + head.path.count, Self.limits.all)

@@ -27,7 +27,7 @@ package final class RequestWatch: Sendable {
         return taken
     }
 
-    func note(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
+    func offer(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
         let microseconds = (now &- exchange.record.started) / 1_000
         guard microseconds >= self.filter.microseconds, self.matches(exchange) else { return }
         // Reservoir sampling: every matching request is equally likely to be kept.
@@ -44,7 +44,7 @@ package final class RequestWatch: Sendable {
         guard status >= self.filter.lowestStatus, status <= self.filter.highestStatus else { return false }
         if let pool = self.filter.pool, exchange.pool?.settings.name != pool { return false }
         if let network = self.network, exchange.connection.client.address.map(network.contains) != true { return false }
-        return self.path.isEmpty || exchange.line.withParts { _, place, host in place[host...].starts(with: self.path) }
+        return self.path.isEmpty || exchange.requestLine.withParts { _, place, host in place[host...].starts(with: self.path) }
     }
 }
 
@@ -53,7 +53,7 @@ extension RequestRecord {
         self.init()
         (self.time, self.microseconds) = (WallClock.milliseconds, microseconds)
         (self.listener, self.client) = (exchange.connection.listener.name, exchange.connection.clientAddress)
-        (self.method, self.host, self.path) = exchange.line.withParts { method, place, host in
+        (self.method, self.host, self.path) = exchange.requestLine.withParts { method, place, host in
             (
                 String(decoding: method, as: UTF8.self), String(decoding: place[..<host], as: UTF8.self),
                 String(decoding: place[host...], as: UTF8.self)

@@ -7,7 +7,7 @@ import Statistics
 /// skipped (Misra-Gries). A count is therefore too low by at most the number of decrements in its set.
 struct HeavyHitterTable: ~Copyable {
     /// Bytes beyond this length are ignored.
-    static let textMax = 128
+    static let maxKeyLength = 128
     private static let sets = 256
     private static let ways = 4
 
@@ -16,48 +16,48 @@ struct HeavyHitterTable: ~Copyable {
         var hashes: SIMD4<UInt64>
         var counts: SIMD4<UInt32>
         var lengths: SIMD4<UInt8>
-        var losses: UInt32
+        var decrements: UInt32
     }
 
-    private let places: UnsafeMutablePointer<Bucket>
-    private let texts: UnsafeMutableRawPointer
+    private let buckets: UnsafeMutablePointer<Bucket>
+    private let keys: UnsafeMutableRawPointer
     private var isUsed = false
 
     /// Maps the table lazily, so that untouched pages use no memory.
     init() {
-        let size = Self.sets * (MemoryLayout<Bucket>.stride + Self.ways * Self.textMax)
+        let size = Self.sets * (MemoryLayout<Bucket>.stride + Self.ways * Self.maxKeyLength)
         guard let memory = mmap(nil, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
             memory != MAP_FAILED
         else {
             preconditionFailure("out of memory allocating the top clients and paths table")
         }
-        self.places = memory.bindMemory(to: Bucket.self, capacity: Self.sets)
-        self.texts = memory + Self.sets * MemoryLayout<Bucket>.stride
+        self.buckets = memory.bindMemory(to: Bucket.self, capacity: Self.sets)
+        self.keys = memory + Self.sets * MemoryLayout<Bucket>.stride
     }
 
-    deinit { munmap(self.places, Self.sets * (MemoryLayout<Bucket>.stride + Self.ways * Self.textMax)) }
+    deinit { munmap(self.buckets, Self.sets * (MemoryLayout<Bucket>.stride + Self.ways * Self.maxKeyLength)) }
 
     /// Counts a string by its hash, which must be unpredictable to clients.
     @inline(__always)
     mutating func count(_ hash: UInt64, text: UnsafeRawBufferPointer) {
         let set = Int(truncatingIfNeeded: hash >> 32) & (Self.sets - 1)
-        let places = self.places + set
+        let buckets = self.buckets + set
         self.isUsed = true
-        for way in 0..<Self.ways where places.pointee.hashes[way] == hash {
-            places.pointee.counts[way] &+= 1
+        for way in 0..<Self.ways where buckets.pointee.hashes[way] == hash {
+            buckets.pointee.counts[way] &+= 1
             return
         }
-        for way in 0..<Self.ways where places.pointee.counts[way] == 0 {
-            let length = min(text.count, Self.textMax)
-            (places.pointee.hashes[way], places.pointee.counts[way]) = (hash, 1)
-            places.pointee.lengths[way] = UInt8(truncatingIfNeeded: length)
+        for way in 0..<Self.ways where buckets.pointee.counts[way] == 0 {
+            let length = min(text.count, Self.maxKeyLength)
+            (buckets.pointee.hashes[way], buckets.pointee.counts[way]) = (hash, 1)
+            buckets.pointee.lengths[way] = UInt8(truncatingIfNeeded: length)
             if let start = text.baseAddress {
-                (self.texts + (set * Self.ways + way) * Self.textMax).copyMemory(from: start, byteCount: length)
+                (self.keys + (set * Self.ways + way) * Self.maxKeyLength).copyMemory(from: start, byteCount: length)
             }
             return
         }
-        places.pointee.counts &-= 1
-        places.pointee.losses &+= 1
+        buckets.pointee.counts &-= 1
+        buckets.pointee.decrements &+= 1
     }
 
     /// Returns all counts and resets the table.
@@ -66,14 +66,14 @@ struct HeavyHitterTable: ~Copyable {
     mutating func take(name: (UnsafeRawBufferPointer) -> String) -> TopCounts {
         var top = TopCounts()
         for set in 0..<Self.sets where self.isUsed {
-            let places = self.places[set]
-            top.error = max(top.error, Int(places.losses))
-            for way in 0..<Self.ways where places.counts[way] > 0 {
-                let start = self.texts + (set * Self.ways + way) * Self.textMax
-                top.counts[name(UnsafeRawBufferPointer(start: start, count: Int(places.lengths[way]))), default: 0] +=
-                    Int(places.counts[way])
+            let buckets = self.buckets[set]
+            top.error = max(top.error, Int(buckets.decrements))
+            for way in 0..<Self.ways where buckets.counts[way] > 0 {
+                let start = self.keys + (set * Self.ways + way) * Self.maxKeyLength
+                top.counts[name(UnsafeRawBufferPointer(start: start, count: Int(buckets.lengths[way]))), default: 0] +=
+                    Int(buckets.counts[way])
             }
-            self.places[set] = Bucket(hashes: .zero, counts: .zero, lengths: .zero, losses: 0)
+            self.buckets[set] = Bucket(hashes: .zero, counts: .zero, lengths: .zero, decrements: 0)
         }
         self.isUsed = false
         return top

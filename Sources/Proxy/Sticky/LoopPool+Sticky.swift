@@ -9,7 +9,7 @@ extension LoopPool {
     func acquire(session backend: LoopBackend, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard let index = backend.index else { return .none }
         guard self.acquireSlot() else { return .full }
-        let isTaken = self.present.table.acquire(session: index, tried: tried.indices)
+        let isTaken = self.currentSnapshot.table.acquire(session: index, tried: tried.indices)
         return self.lease(isTaken ? .backend(index) : .none, now: now)
     }
 
@@ -17,11 +17,11 @@ extension LoopPool {
     func acquire(substituteKey key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard self.acquireSlot() else { return .full }
         let nameHashes = self.roster.sticky?.nameHashes ?? []
-        return self.lease(self.present.table.acquire(key: key, nameHashes: nameHashes, tried: tried.indices), now: now)
+        return self.lease(self.currentSnapshot.table.acquire(key: key, nameHashes: nameHashes, tried: tried.indices), now: now)
     }
 
-    func whyNotSession(_ backend: LoopBackend, tried: TriedBackends) -> StickySession.Result {
-        let snapshot = self.present
+    func stickyMissReason(_ backend: LoopBackend, tried: TriedBackends) -> StickySession.Result {
+        let snapshot = self.currentSnapshot
         if tried.contains(backend) { return .failed }
         guard let index = backend.index else { return .removed }
         if snapshot.isUsable[index] || snapshot.keepsConnections[index] { return .full }

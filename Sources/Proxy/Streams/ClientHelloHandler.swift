@@ -12,18 +12,18 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
     private var bytes = ByteBuffer()
     private var isDone = false
     private var context: ChannelHandlerContext?
-    private let found: (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool
+    private let onResult: (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool
 
     /// Creates a handler whose callback gets the result and returns false to discard the bytes.
     ///
     /// By default the result is fired as a user event.
     init(
-        _ found: @escaping (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool = { outcome, context in
+        _ onResult: @escaping (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool = { outcome, context in
             context.fireUserInboundEventTriggered(outcome)
             return true
         }
     ) {
-        self.found = found
+        self.onResult = onResult
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -55,7 +55,7 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
     }
 
     /// Reports that the client sent no ClientHello.
-    func giveUp() {
+    func stopWaiting() {
         self.end(.absent)
     }
 
@@ -65,7 +65,7 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
         self.isDone = true
         let bytes = self.bytes
         self.bytes = ByteBuffer()
-        if self.found(outcome, context), bytes.readableBytes > 0 { context.fireChannelRead(self.wrapInboundOut(bytes)) }
+        if self.onResult(outcome, context), bytes.readableBytes > 0 { context.fireChannelRead(self.wrapInboundOut(bytes)) }
         if let event { context.fireUserInboundEventTriggered(event) }
         context.pipeline.syncOperations.removeHandler(self, promise: nil)
     }

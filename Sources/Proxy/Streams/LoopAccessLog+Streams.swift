@@ -10,8 +10,8 @@ extension LoopAccessLog {
         let connected = isConnected ? record.connected - record.started : nil
         let serverName = stream.hello?.serverName
         var line = stream.worker.buffers.take()
-        defer { stream.worker.buffers.giveBack(line) }
-        self.begin(&line, client: stream.source.text, listener: stream.listener.name)
+        defer { stream.worker.buffers.recycle(line) }
+        self.begin(&line, client: stream.source.addressString, listener: stream.listener.name)
         let isWritten = self.write(
             &line,
             version: "tcp",
@@ -34,22 +34,22 @@ extension LoopAccessLog {
             line.writeEscaped(serverName)
             line.writeStaticString("\"")
         }
-        self.writePlace(pool: stream.pool, backend: stream.backend?.shared, reason: record.reason, to: &line)
+        self.writeUpstream(pool: stream.pool, backend: stream.backend?.shared, reason: record.reason, to: &line)
         self.write(failedAttempts: record.failedAttempts, to: &line)
-        line.write(room: 200) { pen in
-            pen.write(",\"retries\":")
-            pen.write(UInt64(record.retries))
-            pen.write(",\"bytes_in\":")
-            pen.write(record.bytesIn)
-            pen.write(",\"bytes_out\":")
-            pen.write(record.bytesOut)
+        line.write(maxLength: 200) { writer in
+            writer.write(",\"retries\":")
+            writer.write(UInt64(record.retries))
+            writer.write(",\"bytes_in\":")
+            writer.write(record.bytesIn)
+            writer.write(",\"bytes_out\":")
+            writer.write(record.bytesOut)
             if let connected {
-                pen.write(",\"connected_ms\":")
-                pen.write(milliseconds: connected)
+                writer.write(",\"connected_ms\":")
+                writer.write(milliseconds: connected)
             }
-            pen.write(",\"total_ms\":")
-            pen.write(milliseconds: now &- record.started)
-            pen.write("}\n")
+            writer.write(",\"total_ms\":")
+            writer.write(milliseconds: now &- record.started)
+            writer.write("}\n")
         }
         self.append(line)
     }

@@ -33,30 +33,30 @@ extension TCPProxyStream {
     private func dispatch(_ pool: LoopPool, orEnd reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New streams join the back of the queue; a retry has already waited.
         if self.tried.isEmpty, pool.hasWaiting {
-            self.waitForRoom(pool, now: now)
+            self.enterQueue(pool, now: now)
             return
         }
         switch pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
         case .backend(let lease): self.connect(lease, of: pool, now: now)
-        case .full: self.waitForRoom(pool, now: now)
+        case .full: self.enterQueue(pool, now: now)
         case .none: self.end(reason)
         }
     }
 
     // MARK: Waiting
 
-    private func waitForRoom(_ pool: LoopPool, now: UInt64) {
+    private func enterQueue(_ pool: LoopPool, now: UInt64) {
         guard pool.enqueue(self) else {
             self.end(.queueFull)
             return
         }
-        self.arm(.room, now: now, after: pool.settings.queueTimeout)
+        self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout)
         if pool.isRetired {
             self.move(to: pool.successor)
             return
         }
         // A slot may have become free between the pick and entering the queue, and nothing else would wake this stream.
-        pool.offerRoom()
+        pool.dispatchQueued()
     }
 
     func retryPick() -> Bool {
@@ -106,7 +106,7 @@ extension TCPProxyStream {
     /// Connects to one address of the backend.
     private func connect(_ round: AddressFailover, of pool: LoopPool, now: UInt64) {
         self.round = round
-        self.arm(.connecting, now: now, after: round.timeout)
+        self.setDeadline(.connecting, now: now, after: round.timeout)
         guard let upstream = self.openConnection(to: round.address, of: pool) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
@@ -132,7 +132,7 @@ extension TCPProxyStream {
         else { return nil }
         let tls = TLSConnectionState(handler)
         // With TLS, the PROXY header precedes the handshake; otherwise it goes out with the client's first bytes.
-        let header = self.announcement(for: pool)
+        let header = self.outboundProxyHeader(for: pool)
         let connection = connector.connect(to: address, by: tls, after: header, for: self.worker)
         return TCPStreamSide(.backend, of: self, on: connection, tls: tls)
     }
@@ -140,26 +140,26 @@ extension TCPProxyStream {
     /// Tries the backend's next address after a connect error.
     ///
     /// - Returns: The final error, or nil if another address is being tried.
-    func connectElsewhere(after error: any Error, now: UInt64) -> (any Error)? {
+    func tryNextAddress(after error: any Error, now: UInt64) -> (any Error)? {
         guard let round = self.round.take(), let pool = self.pool else { return error }
         switch round.failed(error) {
         case .next(let rest):
             self.connect(rest, of: pool, now: now)
             return nil
-        case .over(let reason):
+        case .exhausted(let reason):
             return reason
         }
     }
 
     /// The PROXY header for the backend; nil in pools that send none.
-    private func announcement(for pool: LoopPool) -> ByteBuffer? {
-        pool.settings.sendProxy.map { ByteBuffer(bytes: ProxyProtocolHeader(route: self.clientRoute).bytes($0)) }
+    private func outboundProxyHeader(for pool: LoopPool) -> ByteBuffer? {
+        pool.settings.sendProxy.map { ByteBuffer(bytes: ProxyProtocolHeader(endpoints: self.clientAddresses).bytes($0)) }
     }
 
     /// The client's address and the one that it connected to; nil for a Unix socket.
-    private var clientRoute: ProxyProtocolHeader.AddressPair? {
-        if let route = self.introduction?.route { return route }
-        guard let address = self.source.address, let destination = self.client?.connection.localPlace else {
+    private var clientAddresses: ProxyProtocolHeader.AddressPair? {
+        if let route = self.proxyHeader?.endpoints { return route }
+        guard let address = self.source.address, let destination = self.client?.connection.localEndpoint else {
             return nil
         }
         return ProxyProtocolHeader.AddressPair(
@@ -174,7 +174,7 @@ extension TCPProxyStream {
         else { return }
         // The backend has left the pool, or its streams were ended, while this one was still connecting.
         guard !pool.endsStreams(at: backend) else {
-            self.partWithUpstream()
+            self.detachUpstream()
             self.backendFailed(.backendWithdrawn, now: now)
             return
         }
@@ -185,55 +185,55 @@ extension TCPProxyStream {
         upstream.join(client)
         client.join(upstream)
         let action = self.machine.connected()
-        if upstream.tls == nil, let header = self.announcement(for: pool) { upstream.connection.enqueue(header) }
-        if let held = self.held {
-            self.held = nil
-            self.passed(held.readableBytes, from: .client)
+        if upstream.tls == nil, let header = self.outboundProxyHeader(for: pool) { upstream.connection.enqueue(header) }
+        if let held = self.pendingInput {
+            self.pendingInput = nil
+            self.bytesForwarded(held.readableBytes, from: .client)
             upstream.connection.enqueue(held)
         }
         if backend.speaksFirst == false, upstream.tls == nil, !upstream.connection.needsFlush {
             upstream.connection.holdHandshake(true)
-            self.arm(.firstBytes, now: now, after: Self.firstBytesTime)
+            self.setDeadline(.firstBytes, now: now, after: Self.firstBytesTimeout)
         } else {
-            self.listenForSilence(now: now)
+            self.startIdleTimer(now: now)
         }
         upstream.connection.flush()
         self.perform(action, now: now)
-        client.readOn()
+        client.readMore()
     }
 
     /// Nanoseconds for which the final ACK of the backend's TCP handshake waits for the client's first bytes.
     ///
     /// Sending both in one packet wakes the backend once instead of twice. The timer wheel may add up to 20 ms.
-    private static let firstBytesTime: UInt64 = 10_000_000
+    private static let firstBytesTimeout: UInt64 = 10_000_000
 
     /// Sends the delayed ACK, unless the client's bytes have already carried it.
     func stopAwaitingFirstBytes(now: UInt64) {
         self.upstream?.connection.holdHandshake(false)
-        self.listenForSilence(now: now)
+        self.startIdleTimer(now: now)
     }
 
     /// Gives the TLS handshake the rest of the connect timeout once TCP has connected.
     func backendAccepted(now: UInt64) {
         guard let round = self.round.take() else { return }
-        self.arm(.connecting, now: now, after: round.end > now ? round.end - now : 1)
+        self.setDeadline(.connecting, now: now, after: round.deadline > now ? round.deadline - now : 1)
     }
 
     /// Handles a timeout of the TCP connect or the TLS handshake.
-    func backendIsLate(now: UInt64) {
-        self.partWithUpstream()
+    func connectTimedOut(now: UInt64) {
+        self.detachUpstream()
         let began = self.lease?.began ?? now
         let error = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- began)))
-        guard let reason = self.connectElsewhere(after: error, now: now) else { return }
+        guard let reason = self.tryNextAddress(after: error, now: now) else { return }
         self.backend?.counts.connectFailures &+= 1
         self.backendFailed(LocalResponseReason(connectError: reason), now: now)
     }
 
     /// Resets the backend connection and detaches it from this stream.
-    func partWithUpstream() {
+    func detachUpstream() {
         let upstream = self.upstream
         self.upstream = nil
-        self.client?.part()
+        self.client?.detach()
         upstream?.abandon()
     }
 

@@ -9,23 +9,23 @@ extension TCPProxyStream {
     /// How long one side may keep sending after the other has closed; the same as an HTTP lingering close.
     private static let lingerTime: UInt64 = 5_000_000_000
     /// Activity is polled this often per idle timeout, so that forwarding never reads the clock.
-    private static let looksPerIdleTime = 4
+    private static let checksPerIdleTimeout = 4
 
     // MARK: Idle timeout
 
-    func listenForSilence(now: UInt64) {
-        self.quietQuarters = 0
-        self.arm(.silence, now: now, after: self.listener.settings.idleTimeout / UInt64(Self.looksPerIdleTime))
+    func startIdleTimer(now: UInt64) {
+        self.idleChecks = 0
+        self.setDeadline(.idleCheck, now: now, after: self.listener.settings.idleTimeout / UInt64(Self.checksPerIdleTimeout))
     }
 
     /// Checks whether any bytes were forwarded since the last check.
-    func lookForSilence(now: UInt64) {
-        if self.isStillTaking() { self.quietQuarters = 0 }
-        self.quietQuarters += 1
-        if self.quietQuarters > Self.looksPerIdleTime {
+    func checkIdle(now: UInt64) {
+        if self.hasDrainProgress() { self.idleChecks = 0 }
+        self.idleChecks += 1
+        if self.idleChecks > Self.checksPerIdleTimeout {
             self.end(.idleTimeout)
         } else {
-            self.arm(.silence, now: now, after: self.listener.settings.idleTimeout / UInt64(Self.looksPerIdleTime))
+            self.setDeadline(.idleCheck, now: now, after: self.listener.settings.idleTimeout / UInt64(Self.checksPerIdleTimeout))
         }
     }
 
@@ -33,16 +33,16 @@ extension TCPProxyStream {
     ///
     /// A slow reader may need longer than the idle timeout for the last megabytes, while nothing is read from the other
     /// side.
-    private func isStillTaking() -> Bool {
-        let left = (self.client?.connection.untakenBytes ?? 0) + (self.upstream?.connection.untakenBytes ?? 0)
-        defer { self.untakenBytes = left }
-        return left != self.untakenBytes
+    private func hasDrainProgress() -> Bool {
+        let left = (self.client?.connection.unacknowledgedBytes ?? 0) + (self.upstream?.connection.unacknowledgedBytes ?? 0)
+        defer { self.unsentBytes = left }
+        return left != self.unsentBytes
     }
 
     /// Resets the remaining side when the linger time expires, unless it is still reading queued data.
     func endLingering(now: UInt64) {
-        if self.isStillTaking() {
-            self.arm(.lingering, now: now, after: Self.lingerTime)
+        if self.hasDrainProgress() {
+            self.setDeadline(.lingering, now: now, after: Self.lingerTime)
         } else {
             self.client?.connection.reset()
             self.upstream?.connection.reset()
@@ -54,16 +54,16 @@ extension TCPProxyStream {
     /// Handles a half-close.
     func inputEnded(_ side: TCPStreamSide) {
         // The ClientHello can no longer be completed.
-        if self.machine.phase == .arriving, self.arrivals.first == .hello { self.giveUpHello() }
+        if self.machine.phase == .readingPreamble, self.pendingSteps.first == .hello { self.skipHello() }
         // Neither can a PROXY header or a TLS handshake.
-        guard self.machine.phase != .arriving else {
+        guard self.machine.phase != .readingPreamble else {
             self.end(.clientGone)
             return
         }
         let now = self.worker.now
-        let action = self.machine.ended(side.side, isEarly: self.isEarly(now: now))
+        let action = self.machine.halfClosed(side.side, isEarly: self.isEarly(now: now))
         if action == .retry {
-            self.partWithUpstream()
+            self.detachUpstream()
             self.backendFailed(.connectionTerminated, now: now)
         } else {
             self.perform(action, now: now)
@@ -75,17 +75,17 @@ extension TCPProxyStream {
         let wasConnecting = self.machine.phase == .connecting
         var failure = side.failure
         if side.side == .client {
-            self.clientLeftHandshake(failure)
+            self.clientClosedDuringHandshake(failure)
             self.client = nil
-            self.upstream?.part()
+            self.upstream?.detach()
             self.listener.metrics.connections -= 1
         } else {
             guard self.upstream === side else { return }
             self.upstream = nil
-            self.client?.part()
+            self.client?.detach()
             if wasConnecting {
                 if let error = failure {
-                    guard let reason = self.connectElsewhere(after: error, now: now) else { return }
+                    guard let reason = self.tryNextAddress(after: error, now: now) else { return }
                     failure = reason
                     if let backend = self.backend?.shared.name {
                         self.pool?.shared.tls?.handshakeFailed(reason, at: backend)
@@ -103,7 +103,7 @@ extension TCPProxyStream {
             if case .reset = action { self.record.reason = self.record.reason ?? reason }
             self.perform(action, now: now)
         }
-        if self.client == nil, self.upstream == nil { self.over(now: now) }
+        if self.client == nil, self.upstream == nil { self.finalize(now: now) }
     }
 
     /// Whether the backend connection is younger than the connect timeout, so that its close counts as a connect
@@ -118,8 +118,8 @@ extension TCPProxyStream {
         guard side.side == .backend else { return .clientGone }
         if wasConnecting { return failure.map { LocalResponseReason(connectError: $0) } ?? .backendUnreachable }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
-        let isRefusal = failure.flatMap { BackendTLSError($0) }?.kind == .alert
-        return isRefusal ? .tlsAlertReceived : .connectionTerminated
+        let isRejection = failure.flatMap { BackendTLSError($0) }?.kind == .alert
+        return isRejection ? .tlsAlertReceived : .connectionTerminated
     }
 
     func perform(_ action: TCPStreamStateMachine.Action, now: UInt64) {
@@ -130,8 +130,8 @@ extension TCPProxyStream {
         case .reset(.client): self.client?.connection.reset()
         case .reset(.backend): self.upstream?.connection.reset()
         case .linger(let side):
-            self.arm(.lingering, now: now, after: Self.lingerTime)
-            (side == .client ? self.client : self.upstream)?.readOn()
+            self.setDeadline(.lingering, now: now, after: Self.lingerTime)
+            (side == .client ? self.client : self.upstream)?.readMore()
         }
     }
 
@@ -143,7 +143,7 @@ extension TCPProxyStream {
     ///   - reason: The reason to record, or nil if it is counted elsewhere.
     ///   - abruptly: Whether to reset them, so that truncated data is not mistaken for complete.
     func end(_ reason: LocalResponseReason?, abruptly: Bool = true) {
-        guard self.machine.phase != .over else { return }
+        guard self.machine.phase != .finished else { return }
         self.machine.abandoned()
         self.record.reason = self.record.reason ?? reason
         if self.isWaiting { self.pool?.dequeue(self) }
@@ -151,10 +151,10 @@ extension TCPProxyStream {
         self.upstream?.connection.reset()
     }
 
-    private func over(now: UInt64) {
+    private func finalize(now: UInt64) {
         // May be called twice, since ending one connection can end the other.
-        guard !self.record.isBooked else { return }
-        self.record.isBooked = true
+        guard !self.record.isRecorded else { return }
+        self.record.isRecorded = true
         self.worker.timers.remove(self)
         if self.isWaiting { self.pool?.dequeue(self) }
         self.endLease()
@@ -162,7 +162,7 @@ extension TCPProxyStream {
         self.helloHandler = nil
         self.worker.streams.remove(self)
         self.worker.clients.slots.release()
-        self.counted?.leave()
+        self.clientSlot?.release()
         if self.isInFlight { self.worker.exchangeCount -= 1 }
         if let reason = self.record.reason {
             if let pool = self.pool {

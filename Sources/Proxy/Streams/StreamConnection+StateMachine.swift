@@ -16,11 +16,11 @@ struct TCPStreamStateMachine {
         /// Waiting for a PROXY header, ClientHello or TLS handshake.
         ///
         /// Can transition to ``pickingBackend`` and ``finished``.
-        case arriving
+        case readingPreamble
         /// Waiting for a backend with capacity.
         ///
         /// Can transition to ``connecting`` and ``finished``.
-        case seeking
+        case pickingBackend
         /// Connecting to a backend.
         ///
         /// Can transition to ``pickingBackend``, ``open`` and ``finished``.
@@ -30,7 +30,7 @@ struct TCPStreamStateMachine {
         /// Can transition to ``pickingBackend`` until the first byte, and to ``finished``.
         case open
         /// Nothing is forwarded any more.
-        case over
+        case finished
     }
 
     enum Action: Equatable {
@@ -46,20 +46,20 @@ struct TCPStreamStateMachine {
     }
 
     /// The maximum number of backend attempts, as for an HTTP request.
-    static let attemptsMax = RetryRules.usualAttempts
+    static let maxAttempts = RetryRules.defaultAttempts
 
-    private(set) var phase = Phase.arriving
+    private(set) var phase = Phase.readingPreamble
     /// Whether any byte, or an end of input, was forwarded from one side to the other.
-    private(set) var isTouched = false
+    private(set) var hasForwarded = false
     private var hasClientEnded = false
     private var hasBackendEnded = false
     private var attempts = 0
 
     /// Whether another backend may be tried.
-    var mayTryAgain: Bool { self.attempts < Self.attemptsMax }
+    var mayTryAgain: Bool { self.attempts < Self.maxAttempts }
 
-    mutating func arrived() {
-        self.phase = .seeking
+    mutating func preambleCompleted() {
+        self.phase = .pickingBackend
     }
 
     /// A connection to a backend is being opened.
@@ -73,27 +73,27 @@ struct TCPStreamStateMachine {
     mutating func connected() -> Action {
         self.phase = .open
         guard self.hasClientEnded else { return .none }
-        self.isTouched = true
+        self.hasForwarded = true
         return .finish(.backend)
     }
 
-    mutating func passed() {
-        self.isTouched = true
+    mutating func bytesForwarded() {
+        self.hasForwarded = true
     }
 
     /// Handles a half-close.
     ///
     /// `isEarly` means that the backend connection is so new that its close counts as a connect failure.
-    mutating func ended(_ side: Side, isEarly: Bool) -> Action {
-        guard !self.hasEnded(side), self.phase != .over else { return .none }
+    mutating func halfClosed(_ side: Side, isEarly: Bool) -> Action {
+        guard !self.hasEnded(side), self.phase != .finished else { return .none }
         if side == .backend, self.canReplaceBackend(isEarly) {
-            self.phase = .seeking
+            self.phase = .pickingBackend
             return .retry
         }
         self.noteEnd(of: side)
         // If the backend is not connected yet, the half-close is propagated later.
         guard self.phase == .open else { return .none }
-        self.isTouched = true
+        self.hasForwarded = true
         return .finish(side.other)
     }
 
@@ -102,13 +102,13 @@ struct TCPStreamStateMachine {
     /// `isBroken` is true if an error caused it.
     mutating func closed(_ side: Side, isBroken: Bool, isEarly: Bool) -> Action {
         switch (self.phase, side) {
-        case (.over, _):
+        case (.finished, _):
             return .none
         case (.connecting, .backend):
-            self.phase = .seeking
+            self.phase = .pickingBackend
             return .retry
-        case (.arriving, _), (.seeking, _), (.connecting, .client):
-            self.phase = .over
+        case (.readingPreamble, _), (.pickingBackend, _), (.connecting, .client):
+            self.phase = .finished
             return .reset(side.other)
         case (.open, _):
             return self.closedWhileOpen(side, isBroken: isBroken, isEarly: isEarly)
@@ -128,19 +128,19 @@ struct TCPStreamStateMachine {
             return .finish(side.other)
         case (false, _):
             if side == .backend, self.canReplaceBackend(isEarly) {
-                self.phase = .seeking
+                self.phase = .pickingBackend
                 return .retry
             }
-            self.phase = .over
+            self.phase = .finished
             return .reset(side.other)
         }
     }
 
     mutating func abandoned() {
-        self.phase = .over
+        self.phase = .finished
     }
 
-    private func canReplaceBackend(_ isEarly: Bool) -> Bool { isEarly && !self.isTouched && self.phase == .open }
+    private func canReplaceBackend(_ isEarly: Bool) -> Bool { isEarly && !self.hasForwarded && self.phase == .open }
 
     private func hasEnded(_ side: Side) -> Bool { side == .client ? self.hasClientEnded : self.hasBackendEnded }
 

@@ -12,21 +12,21 @@ import Routing
 final class TCPProxyStream: TimedObject, PoolWaiter {
     enum DeadlinePurpose {
         /// The next preamble step.
-        case arrival
-        case room
+        case preamble
+        case queue
         /// The connection to a backend, its handshake included.
         case connecting
         /// The client's first bytes, which the final ACK to the backend waits for.
         case firstBytes
         /// The next check for activity.
-        case silence
+        case idleCheck
         /// The close of the remaining side after the other has closed.
         case lingering
     }
 
     /// The steps that precede the client's payload, in order.
     enum PreambleStep {
-        case introduction
+        case proxyHeader
         case hello
         case handshake
     }
@@ -34,12 +34,12 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     let worker: Worker
     let listener: LoopListener
     var machine = TCPStreamStateMachine()
-    var purpose = DeadlinePurpose.arrival
+    var purpose = DeadlinePurpose.preamble
 
     // The client.
     /// Nil before the connection is made and once it is gone.
     var client: TCPStreamSide?
-    var arrivals: [PreambleStep] = []
+    var pendingSteps: [PreambleStep] = []
     /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
     var helloHandler: ClientHelloHandler?
     /// Reads the ClientHello where TLS is passed through.
@@ -48,12 +48,12 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     var hello: ClientHello?
     var source = RequestClient()
     /// The stream's slot in `client_limit`, if one is set.
-    var counted: ClientConnectionSlot?
+    var clientSlot: ClientConnectionSlot?
     /// The client's PROXY header; nil without one.
-    var introduction: ProxyProtocolHeader?
+    var proxyHeader: ProxyProtocolHeader?
     /// Client bytes received before the backend connected: one read, plus the kernel's buffer if the client
     /// half-closed.
-    var held: ByteBuffer?
+    var pendingInput: ByteBuffer?
 
     // The backend.
     var pool: LoopPool?
@@ -70,17 +70,17 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// Whether the stream counts as in flight, which starts with backend selection.
     var isInFlight = false
     /// The number of consecutive idle checks without traffic.
-    var quietQuarters = 0
+    var idleChecks = 0
     /// The bytes still queued for both sides at the last check.
-    var untakenBytes = 0
+    var unsentBytes = 0
 
     // Links of the worker's list of streams and of the pool's queue.
     var nextStream: TCPProxyStream?
     unowned(unsafe) var previousStream: TCPProxyStream?
     var isWaiting = false
-    var waitingAfter: (any PoolWaiter)?
-    unowned(unsafe) var waitingBefore: (any PoolWaiter)?
-    var cameAt: UInt64 { self.record.started }
+    var nextWaiter: (any PoolWaiter)?
+    unowned(unsafe) var previousWaiter: (any PoolWaiter)?
+    var arrivalTime: UInt64 { self.record.started }
 
     init(worker: Worker, listener: LoopListener) {
         self.worker = worker
@@ -90,9 +90,9 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     // MARK: Bytes
 
     /// Counts forwarded bytes and resets the idle timeout.
-    func passed(_ count: Int, from side: TCPStreamStateMachine.Side) {
-        self.quietQuarters = 0
-        self.machine.passed()
+    func bytesForwarded(_ count: Int, from side: TCPStreamStateMachine.Side) {
+        self.idleChecks = 0
+        self.machine.bytesForwarded()
         switch side {
         case .client:
             self.record.received(count)
@@ -108,33 +108,33 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// Records bytes that were dropped because the other side can no longer receive.
     ///
     /// This does not reset the idle timeout, but it rules out failover, since another backend would miss them.
-    func lost() { self.machine.passed() }
+    func bytesDiscarded() { self.machine.bytesForwarded() }
 
     /// Whether to read from a side that has no peer, either for the preamble or to let it finish.
     ///
     /// The client's payload stays in the kernel until a backend is connected.
-    func listens(to side: TCPStreamStateMachine.Side) -> Bool {
+    func shouldRead(from side: TCPStreamStateMachine.Side) -> Bool {
         switch self.machine.phase {
-        case .arriving, .open, .over: true
-        case .seeking, .connecting: side == .backend
+        case .readingPreamble, .open, .finished: true
+        case .pickingBackend, .connecting: side == .backend
         }
     }
 
     // MARK: Time
 
     /// Sets the only deadline.
-    func arm(_ purpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
+    func setDeadline(_ purpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
         self.purpose = purpose
         self.worker.timers.set(self, now: now, after: nanoseconds)
     }
 
     override func deadlineReached(now: UInt64) {
         switch self.purpose {
-        case .arrival: self.arrivalIsLate(now: now)
-        case .room: self.end(.queueTimeout)
-        case .connecting: self.backendIsLate(now: now)
+        case .preamble: self.preambleTimedOut(now: now)
+        case .queue: self.end(.queueTimeout)
+        case .connecting: self.connectTimedOut(now: now)
         case .firstBytes: self.stopAwaitingFirstBytes(now: now)
-        case .silence: self.lookForSilence(now: now)
+        case .idleCheck: self.checkIdle(now: now)
         case .lingering: self.endLingering(now: now)
         }
     }

@@ -27,7 +27,7 @@ struct StreamCounters {
     /// The counters of removed backends that still had connections at the last check.
     private var leaving: [StreamCounter] = []
     /// The accumulated counts of removed backends, by pool, so that totals never decrease.
-    private var former: [String: StreamCounter] = [:]
+    private var removed: [String: StreamCounter] = [:]
 
     /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
     mutating func begin(at backend: SharedBackend, of pool: LoopPool) -> StreamCounter {
@@ -40,32 +40,32 @@ struct StreamCounters {
     }
 
     /// Retires the counter of a removed backend.
-    mutating func part(with backend: SharedBackend) {
+    mutating func finish(with backend: SharedBackend) {
         if let counter = self.counters.removeValue(forKey: ObjectIdentifier(backend)) { self.leaving.append(counter) }
         for counter in self.leaving where counter.open == 0 {
-            let former = self.former[counter.pool] ?? StreamCounter(pool: counter.pool, backend: nil)
-            self.former[counter.pool] = former
-            former.total &+= counter.total
-            former.received &+= counter.received
-            former.sent &+= counter.sent
+            let removed = self.removed[counter.pool] ?? StreamCounter(pool: counter.pool, backend: nil)
+            self.removed[counter.pool] = removed
+            removed.total &+= counter.total
+            removed.received &+= counter.received
+            removed.sent &+= counter.sent
         }
         self.leaving.removeAll { $0.open == 0 }
     }
 
     /// Retires the counters of backends that are in none of these pools.
-    mutating func keep(_ pools: [LoopPool]) {
-        guard !self.counters.isEmpty || !self.former.isEmpty else { return }
+    mutating func prune(_ pools: [LoopPool]) {
+        guard !self.counters.isEmpty || !self.removed.isEmpty else { return }
         let known = Set(pools.flatMap { $0.roster.backends.map { ObjectIdentifier($0) } })
         for (key, counter) in self.counters where !known.contains(key) {
-            if let backend = counter.backend { self.part(with: backend) }
+            if let backend = counter.backend { self.finish(with: backend) }
         }
         let names = Set(pools.map(\.settings.name))
-        self.former = self.former.filter { names.contains($0.key) }
+        self.removed = self.removed.filter { names.contains($0.key) }
     }
 
     var totals: StreamTotals {
         var totals = StreamTotals()
-        for counter in Array(self.counters.values) + self.leaving + self.former.values { totals.add(counter) }
+        for counter in Array(self.counters.values) + self.leaving + self.removed.values { totals.add(counter) }
         return totals
     }
 }
@@ -88,7 +88,7 @@ struct StreamTotals: Sendable {
     private(set) var counts: [Key: Counts] = [:]
 
     fileprivate mutating func add(_ counter: StreamCounter) {
-        let key = Key(pool: counter.pool, backend: counter.backend?.name ?? PoolReport.formerBackends)
+        let key = Key(pool: counter.pool, backend: counter.backend?.name ?? PoolReport.removedBackendsLabel)
         let counts = Counts(
             open: counter.open,
             total: counter.total,

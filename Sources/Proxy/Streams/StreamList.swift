@@ -26,11 +26,11 @@ final class TCPStreamList {
     }
 
     /// Returns the matching streams as an array, since ending one may start or end others.
-    private func all(where isMeant: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
+    private func all(where matches: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
         var found: [TCPProxyStream] = []
         var stream = self.first
         while let current = stream {
-            if isMeant(current) { found.append(current) }
+            if matches(current) { found.append(current) }
             stream = current.nextStream
         }
         return found

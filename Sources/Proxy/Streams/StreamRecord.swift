@@ -21,7 +21,7 @@ struct TCPStreamRecord {
     /// Counts for listener and backend; nil while there is no backend.
     var counter: StreamCounter?
     /// Whether the stream has been recorded in metrics and the log.
-    var isBooked = false
+    var isRecorded = false
 
     /// Counts bytes forwarded to the backend.
     mutating func received(_ count: Int) {

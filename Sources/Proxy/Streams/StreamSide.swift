@@ -32,15 +32,15 @@ final class TCPStreamSide: ConnectionDelegate {
         self.stream = stream
         self.connection = connection
         self.tls = tls
-        connection.queueMax = 0
-        connection.user = self
+        connection.highWatermark = 0
+        connection.delegate = self
     }
 
     /// Starts forwarding to the other side.
     func join(_ other: TCPStreamSide) { self.other = other }
 
     /// Stops forwarding because the other side has closed.
-    func part() { self.other = nil }
+    func detach() { self.other = nil }
 
     /// Resets this connection without notifying the stream.
     func abandon() {
@@ -53,22 +53,22 @@ final class TCPStreamSide: ConnectionDelegate {
 
     func connected() {
         self.stream?.opened(self)
-        self.readOn()
+        self.readMore()
     }
 
-    func secured(_ agreed: String?) { self.stream?.secured(self) }
+    func tlsEstablished(_ agreed: String?) { self.stream?.handshakeCompleted(self) }
 
-    func told(_ event: Any) { self.stream?.told(event) }
+    func userEventTriggered(_ event: Any) { self.stream?.handleEvent(event) }
 
     func received(_ bytes: ByteBuffer) {
         guard let other = self.other else {
-            self.stream?.heard(bytes, from: self.side)
+            self.stream?.received(bytes, from: self.side)
             return
         }
         if other.connection.isOutputBroken {
-            self.stream?.lost()
+            self.stream?.bytesDiscarded()
         } else {
-            self.stream?.passed(bytes.readableBytes, from: self.side)
+            self.stream?.bytesForwarded(bytes.readableBytes, from: self.side)
             // They are flushed at the end of the read, in one packet with the FIN if that follows.
             other.connection.enqueue(bytes)
         }
@@ -76,18 +76,18 @@ final class TCPStreamSide: ConnectionDelegate {
 
     func readEnded() {
         self.other?.connection.flush()
-        self.readOn()
+        self.readMore()
     }
 
     /// Reads as long as the bytes can be passed on.
-    func readOn() {
-        let isWanted = self.other.map(\.connection.isWritable) ?? self.stream?.listens(to: self.side) ?? false
+    func readMore() {
+        let isWanted = self.other.map(\.connection.isWritable) ?? self.stream?.shouldRead(from: self.side) ?? false
         if isWanted { self.connection.read() }
     }
 
     func inputEnded() { self.stream?.inputEnded(self) }
 
-    func becameWritable() { self.other?.readOn() }
+    func becameWritable() { self.other?.readMore() }
 
     func outputBroke() {
         // If there is another side, it still gets what this one has sent.

@@ -16,7 +16,7 @@ struct HTTPChallengeResponder: Sendable {
 
     /// Returns nil for a listener that does not receive ACME challenges.
     init?(_ issued: IssuedCertificates?, listener: Listener, isRouted: Bool) {
-        guard let issued, listener.answersAuthorities else { return nil }
+        guard let issued, listener.servesACMEChallenges else { return nil }
         (self.issued, self.isRouted) = (issued, isRouted)
     }
 
@@ -30,17 +30,17 @@ struct HTTPChallengeResponder: Sendable {
     }
 
     /// Returns the challenge response for a path, or nil if the request is routed normally.
-    func answer(to path: UnsafeRawBufferPointer) -> RouteResponse? {
+    func response(to path: UnsafeRawBufferPointer) -> RouteResponse? {
         guard Self.tokenSize.contains(path.count - Self.path.count), path.starts(with: Self.path) else { return nil }
         let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.path.count))
         guard HeaderSyntax.isToken(token) else { return nil }
         let text = String(decoding: token, as: UTF8.self)
-        return self.issued.answer(to: text, isExpected: self.isRouted).map { answer in
-            let fields = "Content-Type: text/plain\r\nContent-Length: \(answer.utf8.count)\r\n"
+        return self.issued.keyAuthorization(to: text, isExpected: self.isRouted).map { response in
+            let headers = "Content-Type: text/plain\r\nContent-Length: \(response.utf8.count)\r\n"
             return RouteResponse(
                 status: 200,
-                head: Array("HTTP/1.1 200 OK\r\n\(fields)".utf8),
-                body: Array(answer.utf8)
+                head: Array("HTTP/1.1 200 OK\r\n\(headers)".utf8),
+                body: Array(response.utf8)
             )
         }
     }

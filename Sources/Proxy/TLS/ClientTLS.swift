@@ -6,7 +6,7 @@ import Routing
 
 /// The owner of a TLS handshake, which may be evicted at the handshake limit.
 protocol HandshakeOwner: AnyObject {
-    func endHandshake(_ failure: HandshakeFailure)
+    func failHandshake(_ failure: HandshakeFailure)
 }
 
 extension ClientConnection: HandshakeOwner {}
@@ -14,7 +14,7 @@ extension ClientConnection: HandshakeOwner {}
 /// A client's TLS details, for requests and logs.
 protocol ClientTLSInfo: ClientIdentity {
     /// The server certificate that was presented, or nil if the listener has only one.
-    var shown: PresentedCertificate? { get set }
+    var serverCertificate: PresentedCertificate? { get set }
     /// The negotiated TLS version; nil until the handshake completes.
     var version: StaticString? { get }
 }
@@ -22,7 +22,7 @@ protocol ClientTLSInfo: ClientIdentity {
 final class ClientTLS: TLSConnectionState, ClientTLSInfo {
     var certificate: [UInt8] = []
     var subject = ""
-    var shown: PresentedCertificate?
+    var serverCertificate: PresentedCertificate?
     var version: StaticString?
     /// The owning connection, set only during the handshake.
     fileprivate(set) var owner: (any HandshakeOwner)?
@@ -70,7 +70,7 @@ extension LoopListener {
     /// event loops.
     func beginHandshake(_ tls: ClientTLS, of owner: any HandshakeOwner, loops: Int) {
         if self.handshakes.count >= max(1, self.settings.handshakes.limit / loops) {
-            self.handshakes.oldest?.endHandshake(.limit)
+            self.handshakes.oldest?.failHandshake(.limit)
         }
         self.handshakes.append(tls, of: owner)
     }

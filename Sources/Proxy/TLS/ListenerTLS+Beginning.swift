@@ -24,13 +24,13 @@ extension ListenerTLS {
     func begin(in pipeline: ChannelPipeline.SynchronousOperations) throws -> ClientTLS {
         let snapshot = self.snapshot
         let tls = ClientTLS(snapshot.handler(snapshot.context))
-        let looksAtHello =
-            snapshot.choice != nil || !self.configured.protocols.isEmpty || self.configured.refusesUnknownNames
-        if looksAtHello || self.issued.awaitsProofs {
+        let inspectsHello =
+            snapshot.selector != nil || !self.configured.protocols.isEmpty || self.configured.rejectsUnknownNames
+        if inspectsHello || self.issued.awaitsALPNChallenge {
             try pipeline.addHandler(
                 ClientHelloHandler { outcome, context in
                     guard case .complete(let hello) = outcome else { return true }
-                    return self.meet(hello, tls, snapshot, context)
+                    return self.inspect(hello, tls, snapshot, context)
                 }
             )
         }
@@ -41,38 +41,38 @@ extension ListenerTLS {
     /// Inspects a ClientHello before the TLS library does.
     ///
     /// Returns false if the handshake was rejected.
-    private func meet(
+    private func inspect(
         _ hello: ClientHello,
         _ tls: ClientTLS,
         _ snapshot: Snapshot,
         _ context: ChannelHandlerContext
     ) -> Bool {
-        if hello.protocols == [IssuedCertificates.proofProtocol], let name = hello.serverName,
-            let proof = self.issued.proof(of: name)
+        if hello.protocols == [IssuedCertificates.challengeProtocol], let name = hello.serverName,
+            let challengeContext = self.issued.challengeContext(of: name)
         {
             do {
                 let pipeline = context.pipeline.syncOperations
                 try pipeline.addHandler(TLSALPNChallengeHandler(), position: .after(tls.handler))
-                try tls.change(to: NIOSSLServerHandler(context: proof), in: context.channel)
+                try tls.change(to: NIOSSLServerHandler(context: challengeContext), in: context.channel)
                 return true
             } catch { return false }
         }
-        if snapshot.refuses(hello.serverName) {
+        if snapshot.rejects(hello.serverName) {
             context.writeAndFlush(NIOAny(Self.alert(Self.unrecognizedName)), promise: nil)
-            tls.owner?.endHandshake(.unknownName)
+            tls.owner?.failHandshake(.unknownName)
             return false
         }
         let protocols = self.configured.protocols
         if !protocols.isEmpty, !hello.protocols.isEmpty, !hello.protocols.contains(where: protocols.contains) {
             context.writeAndFlush(NIOAny(Self.alert(Self.noApplicationProtocol)), promise: nil)
-            tls.owner?.endHandshake(.applicationProtocol)
+            tls.owner?.failHandshake(.applicationProtocol)
             return false
         }
-        guard let choice = snapshot.choice else { return true }
-        let place = choice.place(for: hello)
+        guard let choice = snapshot.selector else { return true }
+        let index = choice.certificateIndex(for: hello)
         // Without SNI, the client could not have selected another certificate.
-        if hello.serverName != nil { tls.shown = PresentedCertificate(choice, place: place) }
-        if let other = snapshot.others[place], place != choice.place(forName: hello.serverName) {
+        if hello.serverName != nil { tls.serverCertificate = PresentedCertificate(choice, index: index) }
+        if let other = snapshot.alternateContexts[index], index != choice.certificateIndex(forName: hello.serverName) {
             do { try tls.change(to: snapshot.handler(other), in: context.channel) } catch { return false }
         }
         return true

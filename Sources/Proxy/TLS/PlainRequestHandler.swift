@@ -20,7 +20,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
     var client: ClientConnection?
     /// The request head received so far; nil before the first byte.
     private var head: ByteBuffer?
-    private var isAnswered = false
+    private var hasResponded = false
     private var context: ChannelHandlerContext?
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
@@ -32,7 +32,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         // Discard further input: closing with unread data would reset the connection and lose the response.
-        guard !self.isAnswered else { return }
+        guard !self.hasResponded else { return }
         var bytes = self.unwrapInboundIn(data)
         if self.head == nil, !Self.isPlain(bytes) {
             context.fireChannelRead(data)
@@ -43,16 +43,16 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         guard let head = self.head, let client = self.client else { return }
         let limit = client.listener.settings.headLimits.headerSize
         if let end = head.readableBytesView.firstRange(of: Self.headEnd)?.upperBound {
-            self.isAnswered = true
-            self.answer(head.getSlice(at: head.readerIndex, length: end - head.readableBytesView.startIndex), client)
+            self.hasResponded = true
+            self.respond(head.getSlice(at: head.readerIndex, length: end - head.readableBytesView.startIndex), client)
         } else if head.readableBytes > limit {
-            client.endHandshake(.plainHTTP)
+            client.failHandshake(.plainHTTP)
         }
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         // Close once the client has its response and half-closes.
-        if self.isAnswered, case ChannelEvent.inputClosed? = event as? ChannelEvent {
+        if self.hasResponded, case ChannelEvent.inputClosed? = event as? ChannelEvent {
             context.close(promise: nil)
         } else {
             context.fireUserInboundEventTriggered(event)
@@ -66,16 +66,16 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         return !view.starts(with: "PRI ".utf8)
     }
 
-    private func answer(_ head: ByteBuffer?, _ client: ClientConnection) {
-        guard let head, let listener = client.listener.leadingToTLS(head) else {
-            client.endHandshake(.plainHTTP)
+    private func respond(_ head: ByteBuffer?, _ client: ClientConnection) {
+        guard let head, let listener = client.listener.httpsRedirectListener(head) else {
+            client.failHandshake(.plainHTTP)
             return
         }
         client.notePlainRequest()
-        SubrequestConnection.send(head, for: client, by: listener) { answer in
-            guard let answer, let context = self.context else { return client.closeNow() }
+        SubrequestConnection.send(head, for: client, by: listener) { response in
+            guard let response, let context = self.context else { return client.closeNow() }
             let written = context.eventLoop.makePromise(of: Void.self)
-            context.writeAndFlush(self.wrapOutboundOut(answer), promise: written)
+            context.writeAndFlush(self.wrapOutboundOut(response), promise: written)
             written.futureResult.whenComplete { _ in self.context?.close(mode: .output, promise: nil) }
         }
     }
@@ -85,9 +85,9 @@ extension LoopListener {
     /// Returns a listener copy that redirects to `https`, or explains the problem if the request has no host.
     ///
     /// Returns nil if that route cannot be compiled.
-    fileprivate func leadingToTLS(_ head: ByteBuffer) -> LoopListener? {
+    fileprivate func httpsRedirectListener(_ head: ByteBuffer) -> LoopListener? {
         let host = head.withUnsafeReadableBytes { HeaderLines.list(of: "host", in: $0) } ?? []
-        guard let router = try? Router([host.isEmpty ? Route.askingForTLS : .toTLS]) else { return nil }
+        guard let router = try? Router([host.isEmpty ? Route.tlsRequired : .httpsRedirect]) else { return nil }
         let own = self.copy(with: router)
         // Close the connection after the response.
         own.isRemoved = true

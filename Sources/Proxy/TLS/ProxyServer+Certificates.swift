@@ -10,7 +10,7 @@ import NIOPosix
 /// Reloading of certificate files.
 extension ProxyServer {
     /// The listeners with TLS, including those about to open.
-    package var securedListeners: [(name: String, tls: ListenerTLS)] {
+    package var tlsListeners: [(name: String, tls: ListenerTLS)] {
         self.state.withLockedValue { state in
             let coming = [state.opening].compactMap(\.self) + state.bound
             let all = state.listeners.map { ($0.name, $0.tls) } + coming.map { ($0.listener.name, $0.settings.tls) }
@@ -34,19 +34,19 @@ extension ProxyServer {
         for pool in pools { if let tls = pool.tls { watched.append(("pool", pool.settings.name, tls)) } }
         guard !watched.isEmpty else { return }
         let looked = watched
-        let (logger, expiries) = (self.logger, self.expiries)
+        let (logger, expiries) = (self.logger, self.expiryWarnings)
         // File I/O blocks, so use the thread pool.
         let taken = try? await NIOThreadPool.singleton.runIfActive {
-            defer { Self.tellExpiries(of: looked.map(\.files), expiries, logger) }
+            defer { Self.logExpiries(of: looked.map(\.files), expiries, logger) }
             return looked.compactMap { label, name, files in
                 let before = (files as? BackendTLS)?.context
                 let change = files.refresh()
-                Self.tell(change, label, name, logger)
-                for reason in (files as? ListenerTLS)?.untoldRefusals(at: Int(time(nil))) ?? [] {
+                Self.logChange(change, label, name, logger)
+                for reason in (files as? ListenerTLS)?.unloggedRejections(at: Int(time(nil))) ?? [] {
                     let metadata: Logger.Metadata = [label: "\(name)", "reason": "\(reason)"]
                     logger.warning("rejecting client certificates: no valid CRL", metadata: metadata)
                 }
-                guard change == .taken, before == nil || (files as? BackendTLS)?.context !== before else { return nil }
+                guard change == .reloaded, before == nil || (files as? BackendTLS)?.context !== before else { return nil }
                 return files
             } as [any WatchedFiles]
         }
@@ -61,25 +61,25 @@ extension ProxyServer {
     }
 
     /// Warns once a day about certificates and CRLs that expire soon.
-    private static func tellExpiries(
+    private static func logExpiries(
         of files: [any ExpiringFiles],
-        _ told: NIOLockedValueBox<RepeatedLogThrottle>,
+        _ logged: NIOLockedValueBox<RepeatedLogThrottle>,
         _ logger: Logger
     ) {
         let now = Int(time(nil))
         // Listeners and pools may have files in common.
         let notices = Set(files.flatMap { $0.expiryNotices(at: now) }).sorted()
-        for notice in told.withLockedValue({ $0.untold(notices, at: now) }) {
+        for notice in logged.withLockedValue({ $0.due(notices, at: now) }) {
             logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])
         }
     }
 
-    private static func tell(_ change: FileChange, _ label: String, _ name: String, _ logger: Logger) {
+    private static func logChange(_ change: FileChange, _ label: String, _ name: String, _ logger: Logger) {
         var metadata: Logger.Metadata = [label: "\(name)"]
         switch change {
         case .none: break
-        case .taken: logger.notice("certificates reloaded", metadata: metadata)
-        case .refused(let reason):
+        case .reloaded: logger.notice("certificates reloaded", metadata: metadata)
+        case .rejected(let reason):
             metadata["reason"] = "\(reason)"
             logger.error("failed to reload certificates; keeping the previous ones", metadata: metadata)
         }

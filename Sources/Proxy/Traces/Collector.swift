@@ -8,12 +8,12 @@ import Tracing
 /// It uses protobuf, the default of the OpenTelemetry SDKs, since some collectors do not accept JSON.
 struct OTLPClient: Sendable {
     /// The timeout per request, as in the OpenTelemetry SDKs.
-    static let patience = Duration.seconds(10)
-    private static let answerSize = 65_536
+    static let exportTimeout = Duration.seconds(10)
+    private static let maxResponseSize = 65_536
 
     let traces: TracingSettings
     private let address: HTTPURL
-    private let fields: [(name: String, value: String)]
+    private let headers: [(name: String, value: String)]
     private let source: OTLPRequestEncoder
     private let client: HTTPClient
 
@@ -25,11 +25,11 @@ struct OTLPClient: Sendable {
         guard let address = HTTPURL(traces.url) else { throw HTTPClient.Failure(text: "traces.to is not a URL") }
         self.traces = traces
         self.address = address
-        self.fields =
+        self.headers =
             [("Content-Type", "application/x-protobuf")] + traces.headers.map { (name: $0.name, value: $0.value) }
         let attributes = node.merging(traces.attributes) { $1 }.sorted { $0.key < $1.key }
         self.source = OTLPRequestEncoder(attributes.map { (name: $0.key, value: $0.value) }, version: version)
-        self.client = try HTTPClient(trusting: traces.authorities, eventLoop: eventLoop)
+        self.client = try HTTPClient(trusting: traces.caFile, eventLoop: eventLoop)
     }
 
     /// Exports spans, and returns the outcome and any error message.
@@ -37,22 +37,22 @@ struct OTLPClient: Sendable {
         let request = HTTPClient.Request(
             method: "POST",
             self.address,
-            fields: self.fields,
+            headers: self.headers,
             body: self.source.message(with: spans),
             timeout: time,
-            sizeMax: Self.answerSize
+            sizeMax: Self.maxResponseSize
         )
         do throws(HTTPClient.Failure) {
-            let answer = try await self.client.send(request)
+            let response = try await self.client.send(request)
             let outcome = SpanQueue.Outcome(
-                status: answer.status,
-                retryAfter: answer["retry-after"],
-                body: answer.body
+                status: response.status,
+                retryAfter: response["retry-after"],
+                body: response.body
             )
-            guard case .taken(let refused) = outcome else { return (outcome, "status \(answer.status)") }
-            return (outcome, refused == 0 ? nil : "spans rejected: \(OTLPPartialSuccess(answer.body).reason)")
+            guard case .accepted(let refused) = outcome else { return (outcome, "status \(response.status)") }
+            return (outcome, refused == 0 ? nil : "spans rejected: \(OTLPPartialSuccess(response.body).reason)")
         } catch {
-            return (.postponed(seconds: nil), error.text)
+            return (.retryable(seconds: nil), error.text)
         }
     }
 }

@@ -18,7 +18,7 @@ struct LoopSpans {
     /// Passes the batch to the exporter.
     mutating func flush() {
         guard self.batch.count > 0, let exporter = self.exporter else { return }
-        exporter.take(self.batch)
+        exporter.enqueue(self.batch)
         self.batch = SpanBatch()
     }
 

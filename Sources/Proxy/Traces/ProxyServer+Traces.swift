@@ -22,7 +22,7 @@ extension ProxyServer {
 
     /// Creates the collector client for a reload.
     func collector(of configuration: Configuration) throws -> OTLPClient? {
-        let name = self.maker.surroundings.nodeName
+        let name = self.supervisorFactory.environment.nodeName
         return try Self.collector(of: configuration, for: name, version: self.version, on: self.controlLoop)
     }
 
@@ -31,6 +31,6 @@ extension ProxyServer {
     /// Call it every second.
     package func exportSpans() {
         for worker in self.workers { worker.eventLoop.execute { worker.spans.flush() } }
-        self.spans.proceed()
+        self.spans.exportPending()
     }
 }

@@ -12,8 +12,8 @@ final class SpanExporter: Sendable {
         var isRetired = false
         var isSending = false
         /// The error of the last export, if it failed.
-        var trouble: String?
-        var told = LoggedState()
+        var lastError: String?
+        var logged = LoggedState()
     }
 
     /// The state at the last log message.
@@ -24,8 +24,8 @@ final class SpanExporter: Sendable {
     }
 
     /// The minimum time between log messages about a status change, and about further losses.
-    private static let tellingIntervals = (change: Duration.seconds(10), loss: Duration.seconds(60))
-    private static let lastPatience = Duration.seconds(3)
+    private static let logIntervals = (change: Duration.seconds(10), loss: Duration.seconds(60))
+    private static let shutdownTimeout = Duration.seconds(3)
 
     private let state = NIOLockedValueBox(State())
     private let start = ContinuousClock.now
@@ -39,38 +39,38 @@ final class SpanExporter: Sendable {
     /// Switches to a new collector.
     ///
     /// If it is nil, queued spans still go to the previous one.
-    func use(_ collector: OTLPClient?) {
+    func setCollector(_ collector: OTLPClient?) {
         self.state.withLockedValue { state in
             state.isRetired = collector == nil
             guard let collector else { return }
             state.collector = collector
             state.queue.limit = collector.traces.queueSize
-            state.queue.hurry()
+            state.queue.resetBackoff()
         }
     }
 
-    func take(_ batch: SpanBatch) { self.state.withLockedValue { $0.queue.add(batch) } }
+    func enqueue(_ batch: SpanBatch) { self.state.withLockedValue { $0.queue.add(batch) } }
 
     /// Starts a background export unless one is running.
-    func proceed() {
+    func exportPending() {
         let isFree = self.state.withLockedValue { state in
             defer { state.isSending = true }
             return !state.isSending
         }
         guard isFree else { return }
         Task {
-            while await self.sendNext(now: self.seconds, within: OTLPClient.patience) {}
+            while await self.sendNext(now: self.seconds, within: OTLPClient.exportTimeout) {}
             self.state.withLockedValue { $0.isSending = false }
-            self.tell()
+            self.logStatus()
         }
     }
 
     /// Exports the remaining spans within the shutdown timeout, and drops the rest.
     func finish() async {
-        let end = ContinuousClock.now + Self.lastPatience
+        let end = ContinuousClock.now + Self.shutdownTimeout
         while .now < end, await self.sendNext(now: .infinity, within: end - .now) {}
         self.state.withLockedValue { $0.queue.drop() }
-        self.tell(isEnd: true)
+        self.logStatus(isEnd: true)
     }
 
     private var seconds: Double { (ContinuousClock.now - self.start) / .seconds(1) }
@@ -85,25 +85,25 @@ final class SpanExporter: Sendable {
         guard let (collector, message) = next, !message.isEmpty else { return false }
         let (outcome, trouble) = await collector.send(message, within: time)
         return self.state.withLockedValue { state in
-            state.queue.settle(message, outcome, now: self.seconds)
-            state.trouble = trouble
-            guard case .postponed = outcome else { return true }
+            state.queue.complete(message, outcome, now: self.seconds)
+            state.lastError = trouble
+            guard case .retryable = outcome else { return true }
             if state.isRetired { state.queue.drop() }
             return false
         }
     }
 
     /// Logs export failures, lost spans and recovery, with rate limiting.
-    private func tell(isEnd: Bool = false) {
+    private func logStatus(isEnd: Bool = false) {
         let news = self.state.withLockedValue { state -> (trouble: String?, wasTrouble: Bool, lost: UInt64)? in
-            let told = state.told
-            let hasChanged = (state.trouble == nil) != (told.trouble == nil)
-            let interval = hasChanged ? Self.tellingIntervals.change : Self.tellingIntervals.loss
-            let isDue = isEnd || told.time.map { .now - $0 >= interval } ?? true
-            let all = state.queue.counts.refused + state.queue.counts.dropped
-            guard isDue, all > told.lost || hasChanged else { return nil }
-            state.told = LoggedState(trouble: state.trouble, lost: all, time: .now)
-            return (state.trouble, told.trouble != nil, all - told.lost)
+            let logged = state.logged
+            let hasChanged = (state.lastError == nil) != (logged.trouble == nil)
+            let interval = hasChanged ? Self.logIntervals.change : Self.logIntervals.loss
+            let isDue = isEnd || logged.time.map { .now - $0 >= interval } ?? true
+            let all = state.queue.counts.rejected + state.queue.counts.dropped
+            guard isDue, all > logged.lost || hasChanged else { return nil }
+            state.logged = LoggedState(trouble: state.lastError, lost: all, time: .now)
+            return (state.lastError, logged.trouble != nil, all - logged.lost)
         }
         guard let news else { return }
         let lost = "\(news.lost)"

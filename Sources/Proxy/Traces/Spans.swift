@@ -21,12 +21,12 @@ enum ExchangeTracing {
         let parent = settings.followsParents ? self.parent(of: request) : nil
         let context = settings.sampler.begin(
             parent: parent,
-            wish: settings.wish(of: request),
+            forced: settings.samplingPreference(of: request),
             random: (worker.random.next(), worker.random.next(), worker.random.next())
         )
         var span = SpanRecord(context, parent: parent, state: parent == nil ? nil : self.state(of: request))
         if span.isRecorded {
-            exchange.withShownHead(raw) { self.describe(exchange.view($0), of: exchange, in: &span) }
+            exchange.withRedactedHead(raw) { self.addRequestAttributes(exchange.view($0), of: exchange, in: &span) }
         }
         return span
     }
@@ -35,9 +35,9 @@ enum ExchangeTracing {
     private static func parent(of request: RequestView) -> TraceContext? {
         let parser = request.parser
         var found: HeaderField?
-        for index in 0..<parser.fieldCount where parser.field(index).known == .traceParent {
+        for index in 0..<parser.headerCount where parser.header(index).known == .traceParent {
             guard found == nil else { return nil }
-            found = parser.field(index)
+            found = parser.header(index)
         }
         return found.flatMap { TraceContext($0.value.slice(of: request.bytes)) }
     }
@@ -47,15 +47,15 @@ enum ExchangeTracing {
         let parser = request.parser
         var state = TraceState()
         var first: UnsafeRawBufferPointer?
-        for index in 0..<parser.fieldCount where parser.field(index).known == .traceState {
-            let value = parser.field(index).value.slice(of: request.bytes)
+        for index in 0..<parser.headerCount where parser.header(index).known == .traceState {
+            let value = parser.header(index).value.slice(of: request.bytes)
             state.add(value)
             first = first ?? value
         }
         return state.isValid ? first : nil
     }
 
-    private static func describe(_ request: RequestView, of exchange: Exchange, in span: inout SpanRecord) {
+    private static func addRequestAttributes(_ request: RequestView, of exchange: Exchange, in span: inout SpanRecord) {
         let (head, bytes) = (request.parser.request, request.bytes)
         span.add("http.request.method", exchange.method.conventionalName)
         if exchange.method == .other { span.add("http.request.method_original", head.methodName.slice(of: bytes)) }
@@ -63,23 +63,23 @@ enum ExchangeTracing {
         span.add("url.path", request.path)
         if head.hasQuery {
             var query: [UInt8] = []
-            URLRedactor.pieces(ofQuery: head.query.slice(of: bytes)) { query += $0 }
+            URLRedactor.forEachSlice(ofQuery: head.query.slice(of: bytes)) { query += $0 }
             query.withUnsafeBytes { span.add("url.query", $0) }
         }
         if !head.host.isEmpty {
             span.add("server.address", head.host.slice(of: bytes))
-            if let port = Int(request.askedPort) { span.add("server.port", port) }
+            if let port = Int(request.requestedPort) { span.add("server.port", port) }
         }
         span.add("network.protocol.version", "\(exchange.version.number)")
         span.add("client.address", exchange.connection.clientAddress)
-        if let agent = request.field("user-agent") { span.add("user_agent.original", agent) }
+        if let agent = request.header("user-agent") { span.add("user_agent.original", agent) }
         span.add("apus.listener", exchange.connection.listener.name)
     }
 
     // MARK: During the exchange
 
     /// Adds the route's attributes, or drops the span if the route disables tracing.
-    static func follow(_ exchange: Exchange, by place: RouteLocation) {
+    static func applyRoute(_ exchange: Exchange, by place: RouteLocation) {
         // A `forward_auth` subrequest uses a synthetic route that the listener may not have.
         guard let route = exchange.connection.listener.settings.routes.label(at: place) else { return }
         guard route.isTraced else {
@@ -97,8 +97,8 @@ enum ExchangeTracing {
     }
 
     /// Calls `write` with a rewrite that makes this span the parent of the backend's.
-    static func pass(_ span: SpanRecord, by rewrite: RequestRewrite, _ write: (RequestRewrite) -> Void) {
-        span.context.withText { text in
+    static func propagate(_ span: SpanRecord, by rewrite: RequestRewrite, _ write: (RequestRewrite) -> Void) {
+        span.context.withHeaderValue { text in
             var rewrite = rewrite
             rewrite.traceParent = text
             rewrite.dropsTraceState = !span.keepsState
@@ -107,13 +107,13 @@ enum ExchangeTracing {
     }
 
     /// Adds a retry or hedge event.
-    static func note(_ failure: BackendFailure, of backend: LoopBackend, in exchange: Exchange, isHedge: Bool) {
+    static func recordRetry(_ failure: BackendFailure, of backend: LoopBackend, in exchange: Exchange, isHedge: Bool) {
         guard var span = exchange.span.take() else { return }
         if span.isRecorded {
             span.add(
                 event: isHedge ? "hedge" : "retry",
                 at: WallClock.nanoseconds,
-                [("apus.backend", backend.shared.name), ("apus.reason", failure.text)]
+                [("apus.backend", backend.shared.name), ("apus.reason", failure.message)]
             )
         }
         exchange.span = span
@@ -142,11 +142,11 @@ enum ExchangeTracing {
         if let backend = exchange.backend { span.add("apus.backend", backend.shared.name) }
         if let reason { span.add("apus.reason", reason.name) }
         var error = reason.flatMap { $0.isFailure ? "\($0.name)" : nil } ?? (status >= 500 ? "\(status)" : nil)
-        if let stream = exchange.connection.stream, stream.isCall {
+        if let stream = exchange.connection.stream, stream.isGRPC {
             span.add("rpc.system", "grpc")
-            if let status = stream.callStatus {
+            if let status = stream.grpcStatus {
                 span.add("rpc.grpc.status_code", status)
-                error = error ?? self.failure(ofCall: status).map { "\($0)" }
+                error = error ?? self.failure(grpcStatus: status).map { "\($0)" }
             }
         }
         if let error { span.add("error.type", error) }
@@ -163,7 +163,7 @@ enum ExchangeTracing {
     }
 
     /// Returns the name of a gRPC status that is a server error, or nil for success and client errors.
-    private static func failure(ofCall status: Int) -> StaticString? {
+    private static func failure(grpcStatus status: Int) -> StaticString? {
         switch status {
         case 2: "UNKNOWN"
         case 4: "DEADLINE_EXCEEDED"
@@ -205,9 +205,9 @@ extension ByteBuffer {
     /// Appends the trace and span IDs to a JSON access log line.
     mutating func write(_ trace: TraceContext) {
         self.writeStaticString(",\"trace_id\":\"")
-        self.writeString(trace.traceText)
+        self.writeString(trace.traceIDHex)
         self.writeStaticString("\",\"span_id\":\"")
-        self.writeString(trace.spanText)
+        self.writeString(trace.spanIDHex)
         self.writeStaticString("\"")
     }
 }

@@ -14,13 +14,13 @@ final class TraceSettings: Sendable {
     /// Nil for a listener whose requests have no spans.
     init?(_ listener: Listener) {
         guard let sample = listener.sample else { return nil }
-        self.sampler = SpanSampler(share: sample.share ?? SpanSampler.whole)
+        self.sampler = SpanSampler(share: sample.ratePerMillion ?? SpanSampler.rateScale)
         self.followsParents = sample.followsParents ?? true
         self.header = sample.header.map { RequestHeaderLookup($0) }
     }
 
     /// Returns the request's sampling preference, or nil if it has none.
-    func wish(of request: RequestView) -> Bool? {
+    func samplingPreference(of request: RequestView) -> Bool? {
         self.header?.withFirst(in: request) { value in
             value.map { !["0", "false", "off", "no"].contains(String(decoding: $0, as: UTF8.self).lowercased()) }
         }

@@ -20,49 +20,49 @@ extension UpstreamHandler {
         self.opening = ConnectAttempt(round: round, began: now)
         self.pool.worker.timers.set(self, now: now, after: round.timeout)
         // Without TLS the PROXY header goes out together with the first request.
-        let header = self.tls == nil ? nil : self.announcement?.takeHeader()
+        let header = self.tls == nil ? nil : self.proxyHeader?.takeHeader()
         let worker = self.pool.worker
-        self.use(worker.connector.connect(to: round.address, by: self.tls, after: header, for: worker))
+        self.attach(worker.connector.connect(to: round.address, by: self.tls, after: header, for: worker))
     }
 
     /// Handles the TCP connect.
     ///
     /// A TLS handshake gets the rest of the connect timeout.
-    func accepted() {
+    func transportConnected() {
         // An HTTP/2 stream has no connect state.
         guard let opening = self.opening else { return }
         guard self.tls != nil else {
-            self.isReady()
+            self.markReady()
             return
         }
         self.opening?.isAccepted = true
         let now = self.pool.worker.now
-        self.pool.worker.timers.set(self, now: now, after: opening.round.end > now ? opening.round.end - now : 1)
+        self.pool.worker.timers.set(self, now: now, after: opening.round.deadline > now ? opening.round.deadline - now : 1)
     }
 
     /// Hands the connection to the HTTP/2 pool if ALPN selected `h2`, or else marks it ready.
-    func handshakeEnded(_ agreed: String?) {
+    func handshakeCompleted(_ agreed: String?) {
         guard let tls = self.tls, !tls.isEstablished else { return }
         tls.isEstablished = true
         guard self.opening != nil else { return }
-        if agreed == "h2", let lane = self.pool.http2, let connection = self.connection {
+        if agreed == "h2", let connectionPool = self.pool.http2, let connection = self.connection {
             self.opening = nil
             self.pool.worker.timers.clear(self)
-            self.forget()
-            lane.adopt(connection, backend: self.backend, for: self)
+            self.detachTransport()
+            connectionPool.adopt(connection, backend: self.backend, for: self)
         } else {
-            self.isReady()
+            self.markReady()
         }
     }
 
-    private func isReady() {
+    private func markReady() {
         self.opening = nil
         self.pool.worker.timers.clear(self)
         self.pool.connectEnded(self, .success(()))
     }
 
     /// Reports a failed TCP connect or TLS handshake to the pool.
-    func openingFailed(_ opening: ConnectAttempt) {
+    func connectFailed(_ opening: ConnectAttempt) {
         if opening.isAccepted {
             self.pool.connectEnded(self, .failure(self.lastError ?? NIOSSLError.uncleanShutdown))
         } else {

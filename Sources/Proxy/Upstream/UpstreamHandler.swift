@@ -23,9 +23,9 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// The exchange using this connection; nil while it is idle or abandoned.
     var exchange: Exchange?
     /// The PROXY header, which dedicates the connection to one client; nil in pools without `send_proxy`.
-    var announcement: OutboundProxyHeader?
+    var proxyHeader: OutboundProxyHeader?
     /// Set if connection-based authentication has pinned the connection to a client.
-    var login: PinnedConnections?
+    var pinnedTo: PinnedConnections?
     /// Whether the connection came from the idle pool, and so may be stale.
     var isReused = false
     /// Whether this is a single-use HTTP/2 stream.
@@ -35,20 +35,20 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Whether the connection is established and not closed.
     private(set) var isOpen = false
     /// Whether bytes are being delivered, and more of the same read may follow.
-    private var isInBurst = false
+    private var isReading = false
     /// Set between the end of an exchange and the return to the pool, while the request still counts as in flight.
     private var isReturning = false
     /// The client whose exchange has just ended here; its next request waits until the connection can be reused.
-    private var finished: ClientConnection?
+    private var waitingClient: ClientConnection?
     /// The last exchange's backend slot, held until the connection is back in the pool.
     private var lease: Lease?
     /// When the last exchange ended.
     private var endedAt: UInt64 = 0
-    private var isReadHeld = false
+    private var isReadPaused = false
     /// Whether the connection stays writable after the backend's half-close, as in a tunnel.
     private var allowsHalfClosure = false
     /// Drains a discarded response.
-    private var unwanted: ResponseDrainer?
+    private var drainer: ResponseDrainer?
     /// A more precise error than the close reports, if any.
     var lastError: (any Error)?
 
@@ -60,17 +60,17 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.host = host
     }
 
-    func use(_ connection: Connection) {
+    func attach(_ connection: Connection) {
         self.connection = connection
-        connection.user = self
+        connection.delegate = self
     }
 
     func opened() {
         self.isOpen = true
     }
 
-    func forget() {
-        self.connection?.user = nil
+    func detachTransport() {
+        self.connection?.delegate = nil
         self.connection = nil
     }
 
@@ -81,35 +81,35 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     ///
     /// Only then is the lease released and the client's `backendReturned()` called, so that the next request finds the
     /// connection. The idle timeout counts from `now`.
-    func exchangeEnded(_ finished: ClientConnection, _ lease: consuming Lease, now: UInt64) {
+    func exchangeEnded(_ waitingClient: ClientConnection, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
-        self.finished = finished
+        self.waitingClient = waitingClient
         self.lease = consume lease
         self.endedAt = now
         self.isReturning = true
-        if !self.isInBurst { self.returnIfQuiet() }
+        if !self.isReading { self.returnIfDrained() }
     }
 
     /// Drains a discarded response, holding the lease until that is done.
     ///
     /// A nil `drainer` closes the connection. `rest` is the part of the body already received.
-    func leave(_ answer: ResponseDrainer?, rest: ByteBuffer, _ lease: consuming Lease, now: UInt64) {
+    func discardResponse(_ drainer: ResponseDrainer?, rest: ByteBuffer, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
         self.lease = consume lease
         self.endedAt = now
         self.isReturning = true
-        guard let answer, answer.read(rest) else {
+        guard let drainer, drainer.read(rest) else {
             self.close()
             return
         }
-        guard !answer.isComplete else { return }
-        self.unwanted = answer
-        self.pool.worker.timers.set(self, now: now, after: ResponseDrainer.time)
+        guard !drainer.isComplete else { return }
+        self.drainer = drainer
+        self.pool.worker.timers.set(self, now: now, after: ResponseDrainer.timeout)
     }
 
     /// Returns the connection to the pool, first reading any data that may follow the response.
-    private func returnIfQuiet() {
-        guard self.isReturning, self.unwanted == nil else { return }
+    private func returnIfDrained() {
+        guard self.isReturning, self.drainer == nil else { return }
         guard let connection = self.connection, connection.mayHaveMore else {
             self.returnToPool()
             return
@@ -121,16 +121,16 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     private func returnToPool() {
         guard self.isReturning else { return }
         self.isReturning = false
-        if self.login?.isOver == true || (self.announcement != nil && self.finished?.isGone != false) {
+        if self.pinnedTo?.isClosed == true || (self.proxyHeader != nil && self.waitingClient?.isGone != false) {
             // The client that this connection is dedicated to has disconnected.
             self.close()
         } else if self.isOpen {
-            self.pool.keep(self, now: self.endedAt)
+            self.pool.returnToPool(self, now: self.endedAt)
         }
         _ = self.lease.take()
-        let finished = self.finished
-        self.finished = nil
-        finished?.backendReturned()
+        let waitingClient = self.waitingClient
+        self.waitingClient = nil
+        waitingClient?.backendReturned()
     }
 
     // MARK: I/O for exchanges
@@ -169,15 +169,15 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
 
     /// Resumes reading if that was paused, when the exchange can take bytes again.
     func resumeReading() {
-        guard self.isReadHeld else { return }
-        self.isReadHeld = false
+        guard self.isReadPaused else { return }
+        self.isReadPaused = false
         self.connection?.read()
     }
 
     /// Reads more from the backend, or pauses under back-pressure from the client.
-    private func readOn() {
+    private func readMore() {
         if let exchange = self.exchange, !exchange.isClientWritable {
-            self.isReadHeld = true
+            self.isReadPaused = true
         } else {
             self.connection?.read()
         }
@@ -198,18 +198,18 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
 
 extension UpstreamHandler: ConnectionDelegate {
     func connected() {
-        self.accepted()
-        self.readOn()
+        self.transportConnected()
+        self.readMore()
     }
 
-    func secured(_ agreed: String?) { self.handshakeEnded(agreed) }
+    func tlsEstablished(_ agreed: String?) { self.handshakeCompleted(agreed) }
 
     func received(_ bytes: ByteBuffer) {
-        self.isInBurst = true
+        self.isReading = true
         if let exchange = self.exchange {
             exchange.responseBytes(bytes, from: self)
-        } else if let unwanted = self.unwanted, unwanted.read(bytes) {
-            if unwanted.isComplete { self.unwanted = nil }
+        } else if let drainer = self.drainer, drainer.read(bytes) {
+            if drainer.isComplete { self.drainer = nil }
         } else {
             // Unsolicited bytes make the connection unusable.
             self.isOpen = false
@@ -219,9 +219,9 @@ extension UpstreamHandler: ConnectionDelegate {
 
     func readEnded() {
         self.exchange?.responseReadComplete()
-        self.isInBurst = false
-        self.returnIfQuiet()
-        self.readOn()
+        self.isReading = false
+        self.returnIfDrained()
+        self.readMore()
     }
 
     func inputEnded() {
@@ -240,17 +240,17 @@ extension UpstreamHandler: ConnectionDelegate {
     /// Notifies the owning exchange or pool of the close, once.
     func connectionEnded(_ error: (any Error)?) {
         self.pool.worker.timers.remove(self)
-        self.login?.remove(self)
+        self.pinnedTo?.remove(self)
         self.isOpen = false
         self.lastError = self.lastError ?? error
-        self.isInBurst = false
+        self.isReading = false
         if self.tls != nil, self.opening?.isAccepted != false {
             let (name, isSecured) = (self.backend.shared.name, self.opening == nil)
             self.pool.shared.tls?.connectionEnded(self.lastError, at: name, host: self.host, isSecured: isSecured)
         }
         if let opening = self.opening.take() {
             self.connection = nil
-            self.openingFailed(opening)
+            self.connectFailed(opening)
             return
         }
         self.returnToPool()

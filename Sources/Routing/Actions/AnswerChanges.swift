@@ -8,24 +8,24 @@ package final class CompiledResponseRules: Sendable {
         let name: String
         let value: Route.Value
         /// The compiled regex, if the condition uses one.
-        let expression: RegularExpression?
+        let regex: RegularExpression?
 
         init(_ condition: Route.NamedValue) {
             self.name = condition.name
             self.value = condition.value
-            self.expression =
+            self.regex =
                 if case .regex(let pattern) = condition.value { try? RegularExpression(pattern) } else { nil }
         }
 
         /// Whether any header with this name satisfies the condition.
-        func holds(for fields: [Header], _ budget: MatchBudget) -> Bool {
-            let values = fields.filter { $0.isNamed(self.name) }.map(\.value)
+        func matches(for headers: [Header], _ budget: MatchBudget) -> Bool {
+            let values = headers.filter { $0.isNamed(self.name) }.map(\.value)
             return switch self.value {
             case .exact(let text): values.contains { $0.elementsEqual(text.utf8) }
             case .prefix(let text): values.contains { $0.starts(with: text.utf8) }
             case .regex:
                 values.contains { value in
-                    value.withUnsafeBytes { self.expression?.matches($0, within: budget) == true }
+                    value.withUnsafeBytes { self.regex?.matches($0, within: budget) == true }
                 }
             case .present(let isWanted): values.isEmpty != isWanted
             }
@@ -34,13 +34,13 @@ package final class CompiledResponseRules: Sendable {
 
     private struct Replacement: Sendable {
         let name: String
-        let expression: RegularExpression
+        let regex: RegularExpression
         let parts: [Template.Part]
 
         /// Returns the replaced value, or nil if the regex does not match.
         func value(for value: [UInt8], _ budget: MatchBudget) -> [UInt8]? {
-            guard value.withUnsafeBytes({ self.expression.matches($0, within: budget) }) == true else { return nil }
-            let groups = self.expression.groups(value)
+            guard value.withUnsafeBytes({ self.regex.matches($0, within: budget) }) == true else { return nil }
+            let groups = self.regex.groups(value)
             return self.parts.flatMap { part -> [UInt8] in
                 switch part {
                 case .text(let text): Array(text.utf8)
@@ -74,7 +74,7 @@ package final class CompiledResponseRules: Sendable {
     }
 
     /// The statuses to which nginx's `expires` applies.
-    private static let kept: Set<Int> = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
+    private static let expirableStatuses: Set<Int> = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
     private let rules: [CompiledRule]
 
@@ -84,14 +84,14 @@ package final class CompiledResponseRules: Sendable {
         self.rules = rules.map { rule in
             CompiledRule(
                 statuses: rule.statuses,
-                conditions: rule.fields.map { HeaderCondition($0) },
+                conditions: rule.headerConditions.map { HeaderCondition($0) },
                 headers: rule.headers,
                 replacements: rule.replacements.compactMap { replacement in
                     // Validation guarantees that the regex compiles.
-                    (try? RegularExpression(replacement.regex)).map { expression in
+                    (try? RegularExpression(replacement.regex)).map { regex in
                         Replacement(
                             name: replacement.name,
-                            expression: expression,
+                            regex: regex,
                             parts: Template(replacement.text).parts
                         )
                     }
@@ -111,49 +111,49 @@ package final class CompiledResponseRules: Sendable {
     ///   - budget: The work limit for matching headers.
     /// - Returns: The new head, or nil if no rule matches. The body is unaffected.
     package func head(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: MatchBudget) -> [UInt8]? {
-        var fields = HeaderLines(head).map { Header(name: Array($0.name), value: Array($0.value)) }
-        var present = status
+        var headers = HeaderLines(head).map { Header(name: Array($0.name), value: Array($0.value)) }
+        var currentStatus = status
         var isChanged = false
         for rule in self.rules {
-            guard rule.statuses.isEmpty || rule.statuses.contains(where: { $0.contains(present) }),
-                rule.conditions.allSatisfy({ $0.holds(for: fields, budget) })
+            guard rule.statuses.isEmpty || rule.statuses.contains(where: { $0.contains(currentStatus) }),
+                rule.conditions.allSatisfy({ $0.matches(for: headers, budget) })
             else { continue }
             isChanged = true
-            Self.change(&fields, by: rule, budget)
-            if let expiry = rule.expiry, !rule.statuses.isEmpty || Self.kept.contains(present) {
-                Self.set(expiry, in: &fields, now: now)
+            Self.change(&headers, by: rule, budget)
+            if let expiry = rule.expiry, !rule.statuses.isEmpty || Self.expirableStatuses.contains(currentStatus) {
+                Self.set(expiry, in: &headers, now: now)
             }
             // 204 and 304 have no body, but a different status would imply one.
-            if let new = rule.status, ![204, 304].contains(present) { present = new }
+            if let new = rule.status, ![204, 304].contains(currentStatus) { currentStatus = new }
         }
         guard isChanged else { return nil }
-        var output = Array("HTTP/1.1 \(present) \(ReasonPhrase.of(present))\r\n".utf8)
-        for field in fields { output += field.name + [0x3A, 0x20] + field.value + [0x0D, 0x0A] }
+        var output = Array("HTTP/1.1 \(currentStatus) \(ReasonPhrase.of(currentStatus))\r\n".utf8)
+        for header in headers { output += header.name + [0x3A, 0x20] + header.value + [0x0D, 0x0A] }
         return output + [0x0D, 0x0A]
     }
 
-    private static func change(_ fields: inout [Header], by rule: CompiledRule, _ budget: MatchBudget) {
+    private static func change(_ headers: inout [Header], by rule: CompiledRule, _ budget: MatchBudget) {
         for replacement in rule.replacements {
-            for index in fields.indices where fields[index].isNamed(replacement.name) {
-                if let value = replacement.value(for: fields[index].value, budget) { fields[index].value = value }
+            for index in headers.indices where headers[index].isNamed(replacement.name) {
+                if let value = replacement.value(for: headers[index].value, budget) { headers[index].value = value }
             }
         }
         let dropped = rule.headers.remove + rule.headers.set.map { $0.name.lowercased() }
-        fields.removeAll { field in dropped.contains { field.isNamed($0) } }
-        fields += (rule.headers.set + rule.headers.add).map {
+        headers.removeAll { header in dropped.contains { header.isNamed($0) } }
+        headers += (rule.headers.set + rule.headers.add).map {
             Header(name: Array($0.name.utf8), value: Array($0.value.utf8))
         }
     }
 
-    private static func set(_ expiry: ResponseSettings.ResponseRule.Expiry, in fields: inout [Header], now: Int) {
+    private static func set(_ expiry: ResponseSettings.ResponseRule.Expiry, in headers: inout [Header], now: Int) {
         let (date, control) =
             switch expiry {
             case .after(let time): (now + Int(time.components.seconds), "max-age=\(time.components.seconds)")
             case .past: (1, "no-cache")
             case .never: (2_145_916_555, "max-age=315360000")
             }
-        fields.removeAll { $0.isNamed("expires") || $0.isNamed("cache-control") }
-        fields.append(Header(name: Array("Expires".utf8), value: Array(WallClock.httpDate(date).utf8)))
-        fields.append(Header(name: Array("Cache-Control".utf8), value: Array(control.utf8)))
+        headers.removeAll { $0.isNamed("expires") || $0.isNamed("cache-control") }
+        headers.append(Header(name: Array("Expires".utf8), value: Array(WallClock.httpDate(date).utf8)))
+        headers.append(Header(name: Array("Cache-Control".utf8), value: Array(control.utf8)))
     }
 }

@@ -82,7 +82,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
         }
     }
 
-    package var phrase: StaticString {
+    package var reasonPhrase: StaticString {
         switch self.status {
         case 400: "Bad Request"
         case 401: "Unauthorized"
@@ -192,7 +192,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     /// The gRPC status code.
     ///
     /// Follows Envoy unless another code is clearly better.
-    package var callStatus: Int {
+    package var grpcStatus: Int {
         switch self {
         // DEADLINE_EXCEEDED
         case .responseTimeout, .headTimeout, .bodyTimeout, .responseStalled: 4
@@ -223,7 +223,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     }
 
     /// Whether the connection must close because further client bytes cannot be parsed.
-    package var endsConnection: Bool {
+    package var closesConnection: Bool {
         switch self {
         case .malformedRequest, .malformedBody, .headTooLarge, .targetTooLong, .bodyTooLarge, .headTimeout,
             .bodyTimeout, .notImplemented, .versionNotSupported, .clientGone, .clientStalled, .malformedProxyHeader,

@@ -6,17 +6,17 @@ package import HTTPWire
 /// Not created if neither has any.
 package final class ResponsePolicy: Sendable {
     /// The custom error pages, if any.
-    package let pages: ErrorPages?
+    package let errorPages: ErrorPages?
     /// The backend statuses whose responses are replaced with a local error response.
-    private let intercepted: [ClosedRange<Int>]
+    private let interceptedStatuses: [ClosedRange<Int>]
     /// Whether machine-readable backend errors are exempt from interception.
-    package let sparesPrograms: Bool
+    package let preservesAPIErrors: Bool
     /// The compression rules; nil if compression is off.
     package let compression: CompressionRules?
     /// The configured compression level.
     package let compressionLevel: Int
     /// The rewrite for URLs in responses; nil for the default behavior.
-    package let backward: ResponseURLRewrite?
+    package let urlRewrite: ResponseURLRewrite?
     /// The compiled `response_rules`, if any.
     package let changes: CompiledResponseRules?
 
@@ -27,16 +27,16 @@ package final class ResponsePolicy: Sendable {
     ///   - route: The route; nil for the listener itself.
     ///   - pageCache: Loads error page files.
     /// - Throws: ``PageFault`` if a file cannot be used.
-    package init?(_ answers: ResponseSettings, for route: Route? = nil, shelf: ErrorPageCache) throws(ErrorPageLoadError) {
-        self.pages = try ErrorPages(answers.pages, shelf: shelf)
-        self.intercepted = answers.intercepted ?? []
-        self.sparesPrograms = !answers.interceptsPrograms
-        let compression = answers.compression.flatMap { $0.isOn ? $0 : nil }
+    package init?(_ responses: ResponseSettings, for route: Route? = nil, pageCache: ErrorPageCache) throws(ErrorPageLoadError) {
+        self.errorPages = try ErrorPages(responses.errorPages, pageCache: pageCache)
+        self.interceptedStatuses = responses.interceptedStatuses ?? []
+        self.preservesAPIErrors = !responses.interceptsAPIErrors
+        let compression = responses.compression.flatMap { $0.isEnabled ? $0 : nil }
         self.compression = compression.map { CompressionRules($0) }
         self.compressionLevel = compression?.level ?? 1
-        self.backward = ResponseURLRewrite(answers.rewriteBack ?? .defaults, for: route)
-        self.changes = CompiledResponseRules(answers.rules ?? [])
-        if self.pages == nil, self.intercepted.isEmpty, self.compression == nil, self.backward == nil,
+        self.urlRewrite = ResponseURLRewrite(responses.rewriteBack ?? .defaults, for: route)
+        self.changes = CompiledResponseRules(responses.rules ?? [])
+        if self.errorPages == nil, self.interceptedStatuses.isEmpty, self.compression == nil, self.urlRewrite == nil,
             self.changes == nil
         {
             return nil
@@ -44,7 +44,7 @@ package final class ResponsePolicy: Sendable {
     }
 
     /// Whether a backend response with this status is replaced with a local one.
-    package func intercepts(_ status: Int) -> Bool { self.intercepted.contains { $0.contains(status) } }
+    package func intercepts(_ status: Int) -> Bool { self.interceptedStatuses.contains { $0.contains(status) } }
 }
 
 extension CompressionRules {
@@ -55,7 +55,7 @@ extension CompressionRules {
             case .zstd: .zstd
             }
         }
-        self.init(codings: codings, types: compression.types, sizeMin: compression.sizeMin)
+        self.init(codings: codings, types: compression.types, sizeMin: compression.minSize)
     }
 }
 
@@ -70,9 +70,9 @@ extension ResponseURLRewrite {
             }
         let changesHost = route?.rewrite.host != nil && scope != .nothing
         let changesPath = route?.rewrite.path != nil && scope == .all
-        let hasTexts = !back.locations.isEmpty || !back.cookiePaths.isEmpty || !back.cookieDomains.isEmpty
+        let hasReplacements = !back.locations.isEmpty || !back.cookiePaths.isEmpty || !back.cookieDomains.isEmpty
         // Nil selects the default URL corrections.
-        guard changesHost || changesPath || hasTexts || scope == .nothing else { return nil }
+        guard changesHost || changesPath || hasReplacements || scope == .nothing else { return nil }
         let prefix: String? = if case .prefix(let prefix)? = route?.match.path { prefix } else { nil }
         self.init(
             scope,

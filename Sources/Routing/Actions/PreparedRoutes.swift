@@ -14,21 +14,21 @@ package struct RouteSettingsCache {
     }
 
     /// The listener's response settings.
-    private let answers: ResponseSettings
-    private let shelf: ErrorPageCache
+    private let responses: ResponseSettings
+    private let pageCache: ErrorPageCache
     /// The last route with each key.
-    private var known: [Key: (route: Route, prepared: Prepared)] = [:]
+    private var cached: [Key: (route: Route, prepared: Prepared)] = [:]
 
-    package init(answers: ResponseSettings, shelf: ErrorPageCache) { (self.answers, self.shelf) = (answers, shelf) }
+    package init(responses: ResponseSettings, pageCache: ErrorPageCache) { (self.responses, self.pageCache) = (responses, pageCache) }
 
     mutating func prepare(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
         var route = route
         let path = route.match.path
-        (route.match.hosts, route.match.path, route.countedAs) = ([], nil, nil)
+        (route.match.hosts, route.match.path, route.limitScope) = ([], nil, nil)
         if case .pool = route.target { route.target = .pool(0) }
         if !route.replacesPath {
             let prepared = try self.lookUp(route)
-            guard prepared.templates?.hasGroups == true else { return prepared }
+            guard prepared.templates?.usesCaptures == true else { return prepared }
         }
         route.match.path = path
         return try self.lookUp(route)
@@ -36,10 +36,10 @@ package struct RouteSettingsCache {
 
     private mutating func lookUp(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
         let key = Key(path: route.match.path, options: route.options.identity)
-        if let known = self.known[key], known.route == route { return known.prepared }
-        let rules = try ResponsePolicy(route.answers.over(self.answers), for: route, shelf: self.shelf)
-        let prepared = (RouteTemplates(route), RouteSettings(route, answers: rules))
-        self.known[key] = (route, prepared)
+        if let cached = self.cached[key], cached.route == route { return cached.prepared }
+        let rules = try ResponsePolicy(route.responseSettings.inheriting(self.responses), for: route, pageCache: self.pageCache)
+        let prepared = (RouteTemplates(route), RouteSettings(route, responsePolicy: rules))
+        self.cached[key] = (route, prepared)
         return prepared
     }
 }

@@ -8,9 +8,9 @@ struct QueryRewrite: Sendable {
         /// Nil if the string contains no variables.
         let template: CompiledTemplate?
 
-        init(_ text: String, for place: EscapingContext) {
+        init(_ text: String, for context: EscapingContext) {
             self.plain = Array(text.utf8)
-            self.template = CompiledTemplate(text, for: place)
+            self.template = CompiledTemplate(text, for: context)
         }
 
         func bytes(_ values: TemplateValues) -> [UInt8] {
@@ -58,7 +58,7 @@ struct QueryRewrite: Sendable {
             return Array(query.drop { $0 == and })
         case .parameters(let set, let dropped):
             let request = values.request
-            var query = QueryPairs(request.parser.request.query.slice(of: request.bytes)).text(without: dropped)
+            var query = QueryPairs(request.parser.request.query.slice(of: request.bytes)).queryString(without: dropped)
             for (name, value) in set {
                 if !query.isEmpty { query.append(and) }
                 query += name + [UInt8(ascii: "=")] + QueryEncoding.encoded(value.bytes(values))

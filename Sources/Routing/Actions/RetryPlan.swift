@@ -5,13 +5,13 @@ package final class RetryPolicy: Sendable {
     /// The rules for the state machine.
     package let rules: RetryRules
     /// Nanoseconds to wait for a response to start when another attempt is possible; nil for no limit.
-    package let tryTimeout: UInt64?
+    package let perTryTimeout: UInt64?
     /// Whether an attempt that exceeds `perTryTimeout` keeps running alongside the next one (hedging).
     package let hedges: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
-    package let wait: UInt64
+    package let backendWait: UInt64
     /// The default for `backendWait`.
-    package static let usualWait = RetrySettings.defaults.wait.nanoseconds
+    package static let defaultWait = RetrySettings.defaults.wait.nanoseconds
     private let statuses: [Int]
 
     package init(_ retries: RetrySettings) {
@@ -20,16 +20,16 @@ package final class RetryPolicy: Sendable {
         rules.onConnectFailure = retries.onConnectFailure
         rules.onReset = retries.onReset
         rules.includesNonIdempotent = retries.includesNonIdempotent
-        rules.looksAtAnswers = !retries.statuses.isEmpty || retries.perTryTimeout != nil
+        rules.retriesOnStatusOrTimeout = !retries.statuses.isEmpty || retries.perTryTimeout != nil
         self.rules = rules
-        self.tryTimeout = retries.perTryTimeout?.nanoseconds
+        self.perTryTimeout = retries.perTryTimeout?.nanoseconds
         self.hedges = retries.hedges
-        self.wait = retries.wait.nanoseconds
+        self.backendWait = retries.wait.nanoseconds
         self.statuses = retries.statuses
     }
 
     /// Whether this response status triggers a retry on another backend.
-    package func isReason(status: Int) -> Bool { status >= 400 && self.statuses.contains(status) }
+    package func isRetriable(status: Int) -> Bool { status >= 400 && self.statuses.contains(status) }
 }
 
 /// The conditions for retrying a request on another backend.
@@ -45,17 +45,17 @@ package struct RetryRules: Equatable, BitwiseCopyable {
     /// Whether a non-idempotent request may be sent to more than one backend.
     package var includesNonIdempotent: Bool
     /// Whether a response status or a per-try timeout can trigger a retry.
-    package var looksAtAnswers: Bool
+    package var retriesOnStatusOrTimeout: Bool
 
     /// Creates the default rules.
     package init() {
-        self.attemptsMax = Self.usualAttempts
+        self.attemptsMax = Self.defaultAttempts
         self.onConnectFailure = true
         self.onReset = true
         self.includesNonIdempotent = false
-        self.looksAtAnswers = false
+        self.retriesOnStatusOrTimeout = false
     }
 
     /// The default number of attempts: the first plus three retries.
-    package static var usualAttempts: Int { 4 }
+    package static var defaultAttempts: Int { 4 }
 }

@@ -14,7 +14,7 @@ package final class RouteActions: Sendable {
         case respond(PreparedResponse)
     }
 
-    package let place: RouteLocation
+    package let location: RouteLocation
     /// The destination of requests that are not served from static files.
     package let target: Target
     /// The static file directory, if any.
@@ -30,12 +30,12 @@ package final class RouteActions: Sendable {
     /// The settings that apply for the lifetime of a request.
     package let settings: RouteSettings
     /// Whether something other than the listener's routes makes decisions based on the path.
-    let hasPathJudge: Bool
+    let hasExternalPathCheck: Bool
 
-    init(_ route: Route, at place: RouteLocation, limiters: LimiterFactory?, prepared: RouteSettingsCache.Prepared) {
-        self.place = place
-        self.hasPathJudge = route.hasPathJudge
-        let name = route.countedAs ?? "\(place.index)"
+    init(_ route: Route, at location: RouteLocation, limiters: LimiterFactory?, prepared: RouteSettingsCache.Prepared) {
+        self.location = location
+        self.hasExternalPathCheck = route.hasExternalPathCheck
+        let name = route.limitScope ?? "\(location.index)"
         self.limits = limiters?.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: name) ?? []
         self.files = route.files.map { StaticFileServer($0) }
         self.hasOnlyFiles = route.hasOnlyFiles
@@ -46,7 +46,7 @@ package final class RouteActions: Sendable {
             case .split(let shares, let key): .split(WeightedSplit(shares, key: key))
             case .named(let text, let pools): .named(DynamicPoolSelector(text, pools: pools))
             case .redirect(let redirect): .redirect(RedirectResponse(redirect, match: route.match))
-            case .respond(let answer): .respond(PreparedResponse(answer))
+            case .respond(let response): .respond(PreparedResponse(response))
             }
         self.mirror = route.mirror
         (self.templates, self.settings) = prepared

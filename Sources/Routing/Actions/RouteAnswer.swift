@@ -8,11 +8,11 @@ package struct RouteResponse: Sendable {
     package var head: [UInt8]
     package var body: [UInt8]
     /// Whether the head already has Strict-Transport-Security.
-    package var hasStrictTransport = false
+    package var hasHSTS = false
     /// Whether this is an error without a body, so a custom error page may be added.
-    package var isBare = false
+    package var allowsErrorPage = false
     /// Whether to add an error body, either a custom page or the default one.
-    package var isExplained = false
+    package var needsErrorBody = false
 
     package init(status: Int, head: [UInt8], body: [UInt8] = []) {
         self.status = status
@@ -25,15 +25,15 @@ extension RouteResponse {
     /// Creates an error response that gets the error page for its status.
     ///
     /// `header` is an extra header line.
-    package static func error(_ status: Int, field: String = "") -> Self {
-        let head = "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n\(field)Content-Length: 0\r\n"
-        var answer = Self(status: status, head: Array(head.utf8))
-        answer.isExplained = true
-        return answer
+    package static func error(_ status: Int, header: String = "") -> Self {
+        let head = "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n\(header)Content-Length: 0\r\n"
+        var response = Self(status: status, head: Array(head.utf8))
+        response.needsErrorBody = true
+        return response
     }
 
     /// Redirects a directory request to the same path with a trailing slash.
-    package static func folder(_ view: RequestView) -> Self {
+    package static func directoryRedirect(_ view: RequestView) -> Self {
         var head = Array("HTTP/1.1 301 \(ReasonPhrase.of(301))\r\nLocation: ".utf8)
         // A leading `//` would be read as another host.
         head += repeatElement("/.".utf8, count: RequestPath.extraSlashes(view.path) > 0 ? 1 : 0).joined()
@@ -49,12 +49,12 @@ extension RouteResponse {
 
 /// A route's fixed response, serialized once.
 package struct PreparedResponse: Sendable {
-    package let answer: RouteResponse
+    package let response: RouteResponse
 
     /// The 404 for a missing file on a route that only serves static files.
-    package static let missingFile = Self(answer: .error(404))
+    package static let missingFile = Self(response: .error(404))
 
-    private init(answer: RouteResponse) { self.answer = answer }
+    private init(response: RouteResponse) { self.response = response }
 
     init(_ fixed: Route.DirectResponse) {
         var head = "HTTP/1.1 \(fixed.status) \(ReasonPhrase.of(fixed.status))\r\n"
@@ -67,10 +67,10 @@ package struct PreparedResponse: Sendable {
         if fixed.status != 204, fixed.status != 304 {
             head += "Content-Length: \(fixed.body.utf8.count)\r\n"
         }
-        var answer = RouteResponse(status: fixed.status, head: Array(head.utf8), body: Array(fixed.body.utf8))
-        answer.isBare = fixed.status >= 400 && fixed.body.isEmpty && !names.contains("content-type")
-        answer.hasStrictTransport = names.contains("strict-transport-security")
-        self.answer = answer
+        var response = RouteResponse(status: fixed.status, head: Array(head.utf8), body: Array(fixed.body.utf8))
+        response.allowsErrorPage = fixed.status >= 400 && fixed.body.isEmpty && !names.contains("content-type")
+        response.hasHSTS = names.contains("strict-transport-security")
+        self.response = response
     }
 }
 
@@ -102,7 +102,7 @@ package struct RedirectResponse: Sendable {
     }
 
     /// Builds the response; nil if an absolute URI is needed but the request has no host.
-    package func answer(_ view: RequestView) -> RouteResponse? {
+    package func response(_ view: RequestView) -> RouteResponse? {
         var head = Array("HTTP/1.1 \(self.status) \(ReasonPhrase.of(self.status))\r\nLocation: ".utf8)
         if self.host == nil, view.parser.request.host.isEmpty {
             guard self.scheme == nil, self.port == nil else { return nil }
@@ -128,9 +128,9 @@ package struct RedirectResponse: Sendable {
         }
         if let port = self.port {
             if port != (scheme == "https" ? 443 : 80) { head += ":\(port)".utf8 }
-        } else if self.host == nil, scheme == current, view.client.askedPort != 0 {
-            if "\(view.client.askedPort)" != "\(view.client.schemePort)" {
-                head += ":\(view.client.askedPort)".utf8
+        } else if self.host == nil, scheme == current, view.client.requestedPort != 0 {
+            if "\(view.client.requestedPort)" != "\(view.client.schemePort)" {
+                head += ":\(view.client.requestedPort)".utf8
             }
         } else if self.host == nil, scheme == current {
             let port = ByteRange(from: request.host.end, to: request.authority.end)
@@ -145,7 +145,7 @@ package struct RedirectResponse: Sendable {
             request.form == .asterisk
             ? UnsafeRawBufferPointer("/") : view.path
         if let change = self.path {
-            change.pieces(of: path) { target += $0 }
+            change.forEachSlice(of: path) { target += $0 }
         } else {
             target += path
         }

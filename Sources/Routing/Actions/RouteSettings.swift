@@ -24,17 +24,17 @@ package final class RouteSettings: Sendable {
     /// Overrides the listener's allowed upgrade protocols.
     package let upgrades: UpgradeProtocols?
     /// The response policy of the route, or else of its listener, if any.
-    package let answers: ResponsePolicy?
+    package let responsePolicy: ResponsePolicy?
 
-    init(_ route: Route, answers: ResponsePolicy?) {
-        self.answers = answers
-        let fields = HeaderEdits(route.requestHeaders)
+    init(_ route: Route, responsePolicy: ResponsePolicy?) {
+        self.responsePolicy = responsePolicy
+        let headers = HeaderEdits(route.requestHeaders)
         let path = route.rewrite.path.map { PathRewrite($0, match: route.match) }
-        let changesRequest = fields != nil || path != nil || route.rewrite.host != nil
+        let changesRequest = headers != nil || path != nil || route.rewrite.host != nil
         self.requestChanges =
             changesRequest
             ? RequestChanges(
-                fields: fields,
+                headers: headers,
                 host: route.rewrite.host,
                 path: path,
                 prefix: route.strippedPrefix

@@ -5,15 +5,15 @@ package struct WeightedSplit: Sendable {
     /// The shares with a positive weight.
     private let shares: [Route.WeightedTarget]
     /// The cumulative weight at each share.
-    private let bounds: [UInt64]
+    private let cumulativeWeights: [UInt64]
     /// The request attribute hashed to choose a pool; ``HashSource/none`` chooses at random.
     package let key: HashKeySource
 
     init(_ shares: [Route.WeightedTarget], key: Pool.HashKey?) {
         self.shares = shares.filter { $0.weight > 0 }
-        var bounds: [UInt64] = []
-        for share in self.shares { bounds.append((bounds.last ?? 0) + UInt64(share.weight)) }
-        self.bounds = bounds
+        var cumulativeWeights: [UInt64] = []
+        for share in self.shares { cumulativeWeights.append((cumulativeWeights.last ?? 0) + UInt64(share.weight)) }
+        self.cumulativeWeights = cumulativeWeights
         self.key = key.map(HashKeySource.init) ?? .none
     }
 
@@ -21,13 +21,13 @@ package struct WeightedSplit: Sendable {
     ///
     /// Shares occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
     package func share(for number: UInt64) -> Route.WeightedTarget? {
-        guard let total = self.bounds.last else { return nil }
+        guard let total = self.cumulativeWeights.last else { return nil }
         let point = number.multipliedFullWidth(by: total).high
-        return self.shares[self.bounds.firstIndex { point < $0 } ?? 0]
+        return self.shares[self.cumulativeWeights.firstIndex { point < $0 } ?? 0]
     }
 
     /// Remixes a hash key so that the pool choice is independent of a backend choice that uses the same key.
-    package static func spread(_ key: UInt64) -> UInt64 {
+    package static func mix(_ key: UInt64) -> UInt64 {
         var mixed = key ^ 0x5851_F42D_4C95_7F2D
         mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
         mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB

@@ -8,7 +8,7 @@ import Synchronization
 package final class IPBlocklist: Sendable {
     /// The reason a blocklist could not be loaded.
     package struct LoadError: Error, Equatable {
-        package var text: String
+        package var message: String
     }
 
     private typealias AddressBits = (UInt64, UInt64)
@@ -56,22 +56,22 @@ package final class IPBlocklist: Sendable {
     package func read(file path: String) throws(LoadError) {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, sizeMax: BanList.sizeMax, isRegular: true).bytes
+            bytes = try FileContents(path: path, maxSize: BanList.maxSize, isRegular: true).bytes
         } catch {
-            throw LoadError(text: "cannot be read: \(error.text)")
+            throw LoadError(message: "cannot be read: \(error.text)")
         }
-        guard bytes.count <= BanList.sizeMax else {
-            throw LoadError(text: "is larger than \(BanList.sizeMax >> 20) MiB; split it")
+        guard bytes.count <= BanList.maxSize else {
+            throw LoadError(message: "is larger than \(BanList.maxSize >> 20) MiB; split it")
         }
         try self.read(bytes)
     }
 
     package static func problems(ofFile path: String) -> [FileProblem] {
-        do throws(Fault) {
+        do throws(LoadError) {
             try IPBlocklist().read(file: path)
             return []
         } catch {
-            return [FileProblem("\(path): \(error.text)")]
+            return [FileProblem("\(path): \(error.message)")]
         }
     }
 
@@ -83,9 +83,9 @@ package final class IPBlocklist: Sendable {
         if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first), JSONLimits.allow(text.utf8),
             let whole = try? JSONDecoder().decode(BlocklistJSONValue?.self, from: Data(text.utf8)) ?? BlocklistJSONValue()
         {
-            return whole.texts.compactMap { IPNetwork($0) }
+            return whole.addresses.compactMap { IPNetwork($0) }
         }
-        var (networks, strange) = ([IPNetwork](), [Int]())
+        var (networks, invalidLines) = ([IPNetwork](), [Int]())
         for (index, line) in text.utf8.split(separator: 10, omittingEmptySubsequences: false).enumerated() {
             let words = line.prefix { $0 != UInt8(ascii: "#") && $0 != UInt8(ascii: ";") }
                 .split { $0 <= 32 || $0 == UInt8(ascii: ",") }.map { Substring($0) }
@@ -93,16 +93,16 @@ package final class IPBlocklist: Sendable {
             if first.hasPrefix("{"), JSONLimits.allow(line),
                 let value = try? JSONDecoder().decode(BlocklistJSONValue.self, from: Data(line))
             {
-                networks += value.texts.compactMap { IPNetwork($0) }
+                networks += value.addresses.compactMap { IPNetwork($0) }
             } else if let network = IPNetwork(first) ?? words.lazy.compactMap(self.scoped).first {
                 networks.append(network)
             } else {
-                strange.append(index + 1)
+                invalidLines.append(index + 1)
             }
         }
         // Do not mistake an error page for an empty list.
-        if let line = strange.first, strange.count > networks.count {
-            throw LoadError(text: "line \(line) has no address; use one IP address or network per line")
+        if let line = invalidLines.first, invalidLines.count > networks.count {
+            throw LoadError(message: "line \(line) has no address; use one IP address or network per line")
         }
         return networks
     }
@@ -115,29 +115,29 @@ package final class IPBlocklist: Sendable {
 
 /// The addresses in a Spamhaus JSON entry, or in CrowdSec's decisions, alerts and streams.
 private struct BlocklistJSONValue: Decodable {
-    var texts: [String] = []
+    var addresses: [String] = []
 
-    private enum CodingKeys: String, CodingKey { case cidr, value, type, simulated, decisions, new, message }
+    private enum CodingKeys: String, CodingKey { case cidr, value, type, simulated, overrides = "decisions", new, message }
 
     init() {}
 
     init(from decoder: any Decoder) throws {
         if let all = try? decoder.singleValueContainer().decode([BlocklistJSONValue].self) {
-            self.texts = all.flatMap(\.texts)
+            self.addresses = all.flatMap(\.addresses)
         } else if let text = try? decoder.singleValueContainer().decode(String.self) {
-            self.texts = [text]
+            self.addresses = [text]
         } else {
             let object = try decoder.container(keyedBy: CodingKeys.self)
             guard object.allKeys.contains(where: { $0 != .message }) else {
                 throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "not a blocklist entry"))
             }
-            for key in [CodingKeys.decisions, .new] {
-                self.texts += try object.decodeIfPresent(BlocklistJSONValue.self, forKey: key)?.texts ?? []
+            for key in [CodingKeys.overrides, .new] {
+                self.addresses += try object.decodeIfPresent(BlocklistJSONValue.self, forKey: key)?.addresses ?? []
             }
             // Skip CrowdSec's captcha and simulated decisions.
             let isBan = try object.decodeIfPresent(String.self, forKey: .type).map { $0.lowercased() == "ban" } ?? true
             guard isBan, try object.decodeIfPresent(Bool.self, forKey: .simulated) != true else { return }
-            self.texts += try [CodingKeys.cidr, .value].compactMap {
+            self.addresses += try [CodingKeys.cidr, .value].compactMap {
                 try object.decodeIfPresent(String.self, forKey: $0)
             }
         }

@@ -10,16 +10,16 @@ import Synchronization
 /// Times are Unix milliseconds. An entry's number is a rate limit in requests per minute, or 0 for a full ban.
 package final class BanTable: Sendable {
     /// How long an expired ban still lengthens the next one.
-    private static let memory: UInt64 = 86_400_000
+    private static let escalationPeriod: UInt64 = 86_400_000
 
     /// The bans of single clients and of keys.
     package let clients = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
     /// Manual bans of whole networks, looked up once per prefix length in use.
     package let networks = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
-    private let lengths = Mutex<(changes: UInt64, all: [Int])>((0, []))
+    private let prefixLengthCache = Mutex<(changes: UInt64, all: [Int])>((0, []))
     private let offenses = Mutex(OffenseCounts())
     private let lists = Mutex<[String: IPBlocklist]>([:])
-    private let made = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
+    private let created = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
     private let node: String
 
     package init(node: String) { self.node = node }
@@ -43,7 +43,7 @@ package final class BanTable: Sendable {
         let client = BanSubject(client: address)
         var found = self.entry(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
         guard self.networks.changes != 0 else { return found }
-        for length in self.networkLengths where found?.entry.number != 0 && (length > 96 || !address.isIPv4) {
+        for length in self.prefixLengths where found?.entry.number != 0 && (length > 96 || !address.isIPv4) {
             let network = BanSubject.network(IPNetwork(address, prefix: length - (address.isIPv4 ? 96 : 0)))
             guard let entry = self.entry(of: network, now: now()), found == nil || entry.number == 0 else { continue }
             found = SharedTableRecord(network.key, entry)
@@ -51,22 +51,22 @@ package final class BanTable: Sendable {
         return found
     }
 
-    private var networkLengths: [Int] {
+    private var prefixLengths: [Int] {
         let changes = self.networks.changes
-        return self.lengths.withLock { lengths in
-            guard lengths.changes != changes else { return lengths.all }
+        return self.prefixLengthCache.withLock { prefixLengthCache in
+            guard prefixLengthCache.changes != changes else { return prefixLengthCache.all }
             var all: Set<Int> = []
-            self.networks.withParts { all.formUnion($0.lazy.map { Int($0.key.kind) }) }
-            lengths = (changes, all.sorted(by: >))
-            return lengths.all
+            self.networks.forEachBatch { all.formUnion($0.lazy.map { Int($0.key.kind) }) }
+            prefixLengthCache = (changes, all.sorted(by: >))
+            return prefixLengthCache.all
         }
     }
 
     /// The blocklist for a source, which is empty until first loaded.
     package func list(_ source: BanList) -> IPBlocklist {
         self.lists.withLock { lists in
-            let list = lists[source.place] ?? IPBlocklist()
-            lists[source.place] = list
+            let list = lists[source.location] ?? IPBlocklist()
+            lists[source.location] = list
             return list
         }
     }
@@ -79,10 +79,10 @@ package final class BanTable: Sendable {
     package func set(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
         -> SharedTableRecord?
     {
-        let entry = self.table(of: subject).change(subject.key) { present in
+        let entry = self.table(of: subject).update(subject.key) { existing in
             // Outlive the old entry, so that a returning member cannot resurrect it.
-            var entry = SharedTableEntry(time: now, end: end, expiry: max(end, present?.expiry ?? 0))
-            (entry.number, entry.isPrecious) = (UInt32(clamping: limit), true)
+            var entry = SharedTableEntry(time: now, end: end, expiry: max(end, existing?.expiry ?? 0))
+            (entry.number, entry.isEvictedLast) = (UInt32(clamping: limit), true)
             entry.content = Packer.bytes(BanInfo(level: 0, reason: reason, origin: self.node))
             return entry
         }
@@ -104,49 +104,49 @@ package final class BanTable: Sendable {
         for some in offenses { self.add(some, by: nil, now: now) }
     }
 
-    private func add(_ offenses: OffenseReport, by own: CompiledBanRule?, now: UInt64) {
-        let former = self.clients[offenses.subject]
+    private func add(_ offenses: OffenseReport, by localRule: CompiledBanRule?, now: UInt64) {
+        let previous = self.clients[offenses.subject]
         // A rate-limited client that keeps offending can still be banned.
-        let since = former?.number == 0 ? former?.end ?? 0 : 0
-        guard since <= now, let rule = self.offenses.withLock({ $0.add(offenses, by: own, since: since, now: now) })
+        let since = previous?.number == 0 ? previous?.end ?? 0 : 0
+        guard since <= now, let rule = self.offenses.withLock({ $0.add(offenses, by: localRule, since: since, now: now) })
         else {
             return
         }
-        let entry = self.clients.change(offenses.subject) { present in
-            if let present, present.end > now, present.number == 0 { return nil }
-            let level = min(32, present.map { $0.expiry > now ? BanInfo($0).level : 0 } ?? 0) + 1
+        let entry = self.clients.update(offenses.subject) { existing in
+            if let existing, existing.end > now, existing.number == 0 { return nil }
+            let level = min(32, existing.map { $0.expiry > now ? BanInfo($0).level : 0 } ?? 0) + 1
             let end = now + rule.duration(level: level)
-            var entry = SharedTableEntry(time: now, end: end, expiry: end + Self.memory)
+            var entry = SharedTableEntry(time: now, end: end, expiry: end + Self.escalationPeriod)
             entry.content = Packer.bytes(BanInfo(level: level, reason: rule.reason, origin: self.node))
             return entry
         }
         guard let entry else { return }
-        self.made.withLock { made in
-            made.count += 1
-            if made.untold.count < 10 { made.untold.append(SharedTableRecord(offenses.subject, entry)) }
+        self.created.withLock { created in
+            created.count += 1
+            if created.untold.count < 10 { created.untold.append(SharedTableRecord(offenses.subject, entry)) }
         }
     }
 
     /// Removes and returns the local offenses not yet reported to other members.
-    package func takeUntoldOffenses() -> [OffenseReport] { self.offenses.withLock { $0.takeUntold() } }
+    package func takeUnreportedOffenses() -> [OffenseReport] { self.offenses.withLock { $0.takeUnreported() } }
 
     /// The first ten bans created by rules on this node since the last call, for logging.
     package func takeNewBans() -> [SharedTableRecord] {
-        self.made.withLock { made in
-            defer { made.untold = [] }
-            return made.untold
+        self.created.withLock { created in
+            defer { created.untold = [] }
+            return created.untold
         }
     }
 
     /// The number of bans created by rules on this node.
-    package var madeCount: Int { self.made.withLock { $0.count } }
+    package var createdCount: Int { self.created.withLock { $0.count } }
 
     /// Removes expired offenses, and blocklists that are not in `sources`.
     package func sweep(keeping sources: [BanList], now: UInt64) {
         self.offenses.withLock { $0.sweep(now: now) }
         self.lists.withLock { lists in
-            for (place, list) in lists where list.count > 0 && !sources.contains(where: { $0.place == place }) {
-                lists[place] = nil
+            for (location, list) in lists where list.count > 0 && !sources.contains(where: { $0.location == location }) {
+                lists[location] = nil
             }
         }
     }

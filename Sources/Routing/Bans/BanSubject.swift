@@ -77,7 +77,7 @@ package struct BanInfo: Packable, Sendable, Equatable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&level)
-        packer.text(&reason)
-        packer.text(&origin)
+        packer.string(&reason)
+        packer.string(&origin)
     }
 }

@@ -19,19 +19,19 @@ package final class CompiledBanRule: Sendable {
     private let keySeed: UInt64
     private let paths: [[UInt8]]
     private let exempt: AddressSet
-    fileprivate let book: BanTable
-    private static let site = RequestHeaderLookup("sec-fetch-site")
+    fileprivate let banTable: BanTable
+    private static let fetchSiteHeader = RequestHeaderLookup("sec-fetch-site")
 
     /// Compiles a rule.
     ///
     /// `owner` identifies the listener or route and the rule's index in it.
-    init(_ rule: BanRule, owner: String, exempt: AddressSet, book: BanTable) {
-        (self.rule, self.exempt, self.book) = (rule, exempt, book)
+    init(_ rule: BanRule, owner: String, exempt: AddressSet, banTable: BanTable) {
+        (self.rule, self.exempt, self.banTable) = (rule, exempt, banTable)
         (self.id, self.count, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
         (self.key, self.source) = (LimitKey(rule.key), rule.key.map { HashKeySource($0) })
         self.keySeed = XXH64.hash(rule.key.map(Self.text) ?? "")
         self.paths = rule.paths.map { path in
-            Array(path.utf8).withUnsafeBytes { RequestPath.withCompared($0) { Array($0) } }
+            Array(path.utf8).withUnsafeBytes { RequestPath.withNormalized($0) { Array($0) } }
         }
         let statuses = rule.statuses.map { $0.count == 1 ? "\($0.lowerBound)" : "\($0.lowerBound / 100)xx" }
         let counted =
@@ -51,30 +51,30 @@ package final class CompiledBanRule: Sendable {
 
     /// The ban duration in milliseconds at an escalation level, starting from 1.
     func duration(level: Int) -> UInt64 {
-        let (first, longest) = (self.rule.duration.nanoseconds / 1_000_000, self.rule.longest.nanoseconds / 1_000_000)
+        let (first, longest) = (self.rule.duration.nanoseconds / 1_000_000, self.rule.maxDuration.nanoseconds / 1_000_000)
         return min(first << min(level - 1, 26), longest)
     }
 
     /// The subject that a request would count against; nil if no outcome can count and no key ban can apply.
-    package func suspect(in request: RequestView) -> BanCandidate? {
+    package func candidate(in request: RequestView) -> BanCandidate? {
         guard !self.exempt.contains(request.client.address) else { return nil }
-        let isTrapped = self.isTrap(request)
-        if let value = self.source?.ownKey(request) {
-            return BanCandidate(rule: self, subject: .key(HashMixer.combine(self.keySeed, value)), isTrapped: isTrapped)
+        let hitTrapPath = self.isTrapPath(request)
+        if let value = self.source?.keyIfPresent(request) {
+            return BanCandidate(rule: self, subject: .key(HashMixer.combine(self.keySeed, value)), hitTrapPath: hitTrapPath)
         }
-        guard isTrapped || !self.rule.offenses.isEmpty || !self.rule.statuses.isEmpty else { return nil }
-        return request.client.address.map { BanCandidate(rule: self, subject: BanSubject(client: $0), isTrapped: isTrapped) }
+        guard hitTrapPath || !self.rule.offenses.isEmpty || !self.rule.statuses.isEmpty else { return nil }
+        return request.client.address.map { BanCandidate(rule: self, subject: BanSubject(client: $0), hitTrapPath: hitTrapPath) }
     }
 
     /// The candidate for a request of which only the client address is known.
-    package func suspect(at address: IPAddress?) -> BanCandidate? {
+    package func candidate(at address: IPAddress?) -> BanCandidate? {
         guard let address, !self.exempt.contains(address) else { return nil }
-        return BanCandidate(rule: self, subject: BanSubject(client: address), isTrapped: false)
+        return BanCandidate(rule: self, subject: BanSubject(client: address), hitTrapPath: false)
     }
 
-    private func isTrap(_ request: RequestView) -> Bool {
+    private func isTrapPath(_ request: RequestView) -> Bool {
         guard !self.paths.isEmpty else { return false }
-        let isAsked = RequestPath.withCompared(request.path) { path in
+        let isMatch = RequestPath.withNormalized(request.path) { path in
             self.paths.contains { trap in
                 path.starts(with: trap)
                     && (path.count == trap.count || trap.last == UInt8(ascii: "/")
@@ -82,13 +82,13 @@ package final class CompiledBanRule: Sendable {
             }
         }
         // Ignore cross-site requests: any web page could make its visitors' browsers request a trap path.
-        return isAsked && !Self.site.contains(in: request) { $0.elementsEqual("cross-site".utf8) }
+        return isMatch && !Self.fetchSiteHeader.contains(in: request) { $0.elementsEqual("cross-site".utf8) }
     }
 
     fileprivate func counts(_ outcome: BanCandidate.Outcome) -> Bool {
         let offenses = self.rule.offenses
-        if outcome.hasFailedToSignIn, offenses.contains(.failedSignIns) { return true }
-        if outcome.isOwn, [400, 403, 413, 414, 429, 431].contains(outcome.status), offenses.contains(.refusals) {
+        if outcome.isFailedLogin, offenses.contains(.failedLogins) { return true }
+        if outcome.isLocalResponse, [400, 403, 413, 414, 429, 431].contains(outcome.status), offenses.contains(.refusals) {
             return true
         }
         return offenses.contains(.requests) || self.rule.statuses.contains { $0.contains(outcome.status) }
@@ -101,31 +101,31 @@ package struct BanCandidate: Sendable {
     package struct Outcome {
         var status: Int
         /// Whether the response was generated without contacting a backend.
-        var isOwn: Bool
-        var hasFailedToSignIn: Bool
+        var isLocalResponse: Bool
+        var isFailedLogin: Bool
 
-        package init(status: Int, isOwn: Bool, hasFailedToSignIn: Bool) {
-            (self.status, self.isOwn, self.hasFailedToSignIn) = (status, isOwn, hasFailedToSignIn)
+        package init(status: Int, isLocalResponse: Bool, isFailedLogin: Bool) {
+            (self.status, self.isLocalResponse, self.isFailedLogin) = (status, isLocalResponse, isFailedLogin)
         }
     }
 
     let rule: CompiledBanRule
     let subject: BanSubject
-    let isTrapped: Bool
+    let hitTrapPath: Bool
 
     /// Whether the candidate's key is banned.
     ///
     /// Addresses are checked earlier, before any rule.
     package var isBanned: Bool {
         guard case .key = self.subject else { return false }
-        return self.rule.book.entry(of: self.subject, now: WallClock.milliseconds) != nil
+        return self.rule.banTable.entry(of: self.subject, now: WallClock.milliseconds) != nil
     }
 
     /// Counts an offense if the outcome matches the rule.
     ///
     /// `now` is in Unix milliseconds.
-    package func judge(_ outcome: Outcome, now: @autoclosure () -> UInt64) {
-        guard self.isTrapped || self.rule.counts(outcome) else { return }
-        self.rule.book.count(self.subject, by: self.rule, now: now())
+    package func record(_ outcome: Outcome, now: @autoclosure () -> UInt64) {
+        guard self.hitTrapPath || self.rule.counts(outcome) else { return }
+        self.rule.banTable.count(self.subject, by: self.rule, now: now())
     }
 }

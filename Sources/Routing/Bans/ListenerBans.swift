@@ -5,7 +5,7 @@ import Sharing
 
 /// Enforces bans and blocklists for one listener.
 package final class ListenerBans: Sendable {
-    private let book: BanTable
+    private let banTable: BanTable
     private let buckets: TokenBucketTable
     /// Trusted proxies, PROXY protocol senders, and addresses that any rule excepts.
     private let exempt: AddressSet
@@ -14,21 +14,21 @@ package final class ListenerBans: Sendable {
     /// Creates the listener's ban state.
     ///
     /// `excepted` lists the addresses that are never banned.
-    package init(_ listener: Listener, excepted: [AddressRange], book: BanTable, buckets: TokenBucketTable) {
-        (self.book, self.buckets) = (book, buckets)
+    package init(_ listener: Listener, excepted: [AddressRange], banTable: BanTable, buckets: TokenBucketTable) {
+        (self.banTable, self.buckets) = (banTable, buckets)
         self.exempt = AddressSet(listener.trustedProxies + listener.acceptProxy + excepted)
-        self.lists = listener.bans.flatMap(\.lists).map { book.list($0) }
+        self.lists = listener.bans.flatMap(\.lists).map { banTable.list($0) }
     }
 
     /// Compiles the ban rules of the listener or one of its routes into request limits.
     func limits(_ rules: [BanRule], owner: String) -> [RequestLimit] {
-        rules.enumerated().filter(\.element.countsAnything).map { place, rule in
-            .ban(CompiledBanRule(rule, owner: "\(owner) \(place)", exempt: self.exempt, book: self.book))
+        rules.enumerated().filter(\.element.countsOffenses).map { index, rule in
+            .ban(CompiledBanRule(rule, owner: "\(owner) \(index)", exempt: self.exempt, banTable: self.banTable))
         }
     }
 
     /// Whether connections from a peer are rejected outright.
-    package func turnsAway(_ address: IPAddress?) -> Bool {
+    package func rejectsConnection(_ address: IPAddress?) -> Bool {
         guard let address, let record = self.record(for: address) else { return false }
         return record.entry.number == 0
     }
@@ -36,7 +36,7 @@ package final class ListenerBans: Sendable {
     /// The rejection reason and Retry-After seconds for a client's request; nil if it is allowed.
     ///
     /// `now` is in monotonic nanoseconds.
-    package func refusal(of address: IPAddress?, now: UInt64) -> (reason: LocalResponseReason, retryAfter: Int?)? {
+    package func rejection(of address: IPAddress?, now: UInt64) -> (reason: LocalResponseReason, retryAfter: Int?)? {
         guard let address, let record = self.record(for: address) else { return nil }
         guard record.entry.number > 0 else { return (.banned, nil) }
         let key = HashMixer.combine(HashMixer.combine(record.key.high, record.key.low), record.entry.time)
@@ -48,9 +48,9 @@ package final class ListenerBans: Sendable {
     ///
     /// A blocklist match is returned as a full ban.
     private func record(for address: IPAddress) -> SharedTableRecord? {
-        guard !self.lists.isEmpty || self.book.isUsed else { return nil }
+        guard !self.lists.isEmpty || self.banTable.isUsed else { return nil }
         let isListed = self.lists.contains { $0.contains(address) }
-        let record = isListed ? SharedTableRecord() : self.book.record(for: address, now: WallClock.milliseconds)
+        let record = isListed ? SharedTableRecord() : self.banTable.record(for: address, now: WallClock.milliseconds)
         return record == nil || self.exempt.contains(address) ? nil : record
     }
 }

@@ -6,11 +6,11 @@ enum FormScanner {
         case found([UInt8])
         case missing
         /// The field is duplicated or has an invalid percent escape, which parsers handle differently.
-        case unclear
+        case ambiguous
     }
 
     /// Bytes between two checks of the budget.
-    private static let bytesPerLook = 4_096
+    private static let bytesPerBudgetCheck = 4_096
 
     /// Looks up the fields in `names`, in index order.
     ///
@@ -20,9 +20,9 @@ enum FormScanner {
         in body: UnsafeRawBufferPointer,
         within budget: MatchBudget
     ) -> [LookupResult] {
-        let unclear = [LookupResult](repeating: .unclear, count: names.count)
-        var findings = [LookupResult](repeating: .missing, count: names.count)
-        var (start, looked) = (0, 0)
+        let ambiguous = [LookupResult](repeating: .ambiguous, count: names.count)
+        var results = [LookupResult](repeating: .missing, count: names.count)
+        var (start, charged) = (0, 0)
         while start <= body.count {
             var end = start
             var separator = -1
@@ -32,22 +32,22 @@ enum FormScanner {
             }
             let nameEnd = separator < 0 ? end : separator
             let name = UnsafeRawBufferPointer(rebasing: body[start..<nameEnd])
-            guard let number = self.withDecoded(name, { names.value(of: $0) }) else { return unclear }
+            guard let number = self.withDecoded(name, { names.value(of: $0) }) else { return ambiguous }
             if let number, end > start {
                 let value = UnsafeRawBufferPointer(rebasing: body[min(nameEnd + 1, end)..<end])
-                if findings[number] == .missing, let value = self.withDecoded(value, { Array($0) }) {
-                    findings[number] = .found(value)
+                if results[number] == .missing, let value = self.withDecoded(value, { Array($0) }) {
+                    results[number] = .found(value)
                 } else {
-                    findings[number] = .unclear
+                    results[number] = .ambiguous
                 }
             }
             start = end + 1
-            if start - looked >= self.bytesPerLook {
-                guard budget.allows(steps: start - looked) else { return unclear }
-                looked = start
+            if start - charged >= self.bytesPerBudgetCheck {
+                guard budget.allows(steps: start - charged) else { return ambiguous }
+                charged = start
             }
         }
-        return findings
+        return results
     }
 
     /// Calls `body` with the form-decoded bytes.
@@ -66,8 +66,8 @@ enum FormScanner {
             case UInt8(ascii: "+"):
                 bytes.append(0x20)
             case UInt8(ascii: "%"):
-                guard index + 2 < text.count, let high = self.digit(text[index + 1]),
-                    let low = self.digit(text[index + 2])
+                guard index + 2 < text.count, let high = self.hexValue(text[index + 1]),
+                    let low = self.hexValue(text[index + 2])
                 else { return nil }
                 bytes.append(high << 4 | low)
                 index += 2
@@ -80,7 +80,7 @@ enum FormScanner {
     }
 
     /// The value of a hexadecimal digit.
-    static func digit(_ byte: UInt8) -> UInt8? {
+    static func hexValue(_ byte: UInt8) -> UInt8? {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
         case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10

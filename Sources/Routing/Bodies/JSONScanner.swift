@@ -9,7 +9,7 @@ struct JSONScanner {
     enum LookupResult {
         case missing
         /// The document is malformed or too deeply nested, or a key on the path is duplicated.
-        case unclear
+        case ambiguous
         /// An unescaped string.
         case string([UInt8])
         /// A number, `true`, `false` or `null` as it is written.
@@ -22,16 +22,16 @@ struct JSONScanner {
     static let depthMax = 128
 
     /// Bytes between two checks of the budget; a single string may go beyond it.
-    private static let bytesPerLook = 4_096
+    private static let bytesPerBudgetCheck = 4_096
 
     private let bytes: UnsafeRawBufferPointer
     private let tree: JSONPointerTree
     private let budget: MatchBudget
     private var position = 0
     /// How many bytes were charged to the budget.
-    private var paid = 0
+    private var chargedBytes = 0
     /// The results, by pointer index.
-    private var findings: [LookupResult]
+    private var results: [LookupResult]
     /// How often each node of the tree was reached.
     private var visits: [UInt8]
 
@@ -39,7 +39,7 @@ struct JSONScanner {
         self.bytes = bytes
         self.tree = tree
         self.budget = budget
-        self.findings = [LookupResult](repeating: .missing, count: tree.count)
+        self.results = [LookupResult](repeating: .missing, count: tree.count)
         self.visits = [UInt8](repeating: 0, count: tree.nodes.count)
     }
 
@@ -54,25 +54,25 @@ struct JSONScanner {
         var scanner = JSONScanner(bytes, tree, budget)
         let isValue = scanner.value(at: 0, depth: 0)
         scanner.skipSpace()
-        guard isValue, scanner.position == bytes.count else { return Array(repeating: .unclear, count: tree.count) }
-        scanner.forgetRepeated()
-        return scanner.findings
+        guard isValue, scanner.position == bytes.count else { return Array(repeating: .ambiguous, count: tree.count) }
+        scanner.markDuplicatesAmbiguous()
+        return scanner.results
     }
 
     /// Marks results at or below a duplicated key as ambiguous.
-    private mutating func forgetRepeated() {
+    private mutating func markDuplicatesAmbiguous() {
         guard self.visits.contains(where: { $0 > 1 }) else { return }
-        for (place, node) in self.tree.nodes.enumerated() {
-            self.visits[place] = max(self.visits[place], self.visits[node.parent] > 1 ? 2 : 0)
-            if self.visits[place] > 1, node.pointer >= 0 { self.findings[node.pointer] = .unclear }
+        for (nodeIndex, node) in self.tree.nodes.enumerated() {
+            self.visits[nodeIndex] = max(self.visits[nodeIndex], self.visits[node.parent] > 1 ? 2 : 0)
+            if self.visits[nodeIndex] > 1, node.pointer >= 0 { self.results[node.pointer] = .ambiguous }
         }
     }
 
     /// Counts a visit to a tree node and returns its index, or -1 for a value outside the tree.
-    private mutating func visit(_ place: Int?) -> Int {
-        guard let place else { return -1 }
-        self.visits[place] = min(2, self.visits[place] + 1)
-        return place
+    private mutating func visit(_ nodeIndex: Int?) -> Int {
+        guard let nodeIndex else { return -1 }
+        self.visits[nodeIndex] = min(2, self.visits[nodeIndex] + 1)
+        return nodeIndex
     }
 
     /// The next byte, or 0 at the end of the input.
@@ -89,7 +89,7 @@ struct JSONScanner {
         }
     }
 
-    private mutating func take(_ byte: UInt8) -> Bool {
+    private mutating func consume(_ byte: UInt8) -> Bool {
         guard self.next == byte else { return false }
         self.position += 1
         return true
@@ -98,27 +98,27 @@ struct JSONScanner {
     /// Parses a value and its leading whitespace.
     ///
     /// Returns false if it is invalid. `nodeIndex` is -1 outside the tree.
-    private mutating func value(at place: Int, depth: Int) -> Bool {
-        guard depth <= Self.depthMax, self.pay() else { return false }
+    private mutating func value(at nodeIndex: Int, depth: Int) -> Bool {
+        guard depth <= Self.depthMax, self.chargeBudget() else { return false }
         self.skipSpace()
         let start = self.position
-        let pointer = place < 0 ? -1 : self.tree.nodes[place].pointer
+        let pointer = nodeIndex < 0 ? -1 : self.tree.nodes[nodeIndex].pointer
         switch self.next {
         case UInt8(ascii: "{"):
-            if pointer >= 0 { self.findings[pointer] = .container }
-            return self.object(at: place, depth: depth)
+            if pointer >= 0 { self.results[pointer] = .container }
+            return self.object(at: nodeIndex, depth: depth)
         case UInt8(ascii: "["):
-            if pointer >= 0 { self.findings[pointer] = .container }
-            return self.array(at: place, depth: depth)
+            if pointer >= 0 { self.results[pointer] = .container }
+            return self.array(at: nodeIndex, depth: depth)
         case UInt8(ascii: "\""):
             guard let text = self.string(keeping: pointer >= 0) else { return false }
-            if pointer >= 0 { self.findings[pointer] = .string(text.withBytes { Array($0) }) }
+            if pointer >= 0 { self.results[pointer] = .string(text.withBytes { Array($0) }) }
             return true
         default:
             guard self.literal() || self.number() else { return false }
             if pointer >= 0 {
                 let text = UnsafeRawBufferPointer(rebasing: self.bytes[start..<self.position])
-                self.findings[pointer] = .literal(text)
+                self.results[pointer] = .literal(text)
             }
             return true
         }
@@ -127,43 +127,43 @@ struct JSONScanner {
     /// Charges newly read bytes to the budget.
     ///
     /// Returns false if it is exhausted.
-    private mutating func pay() -> Bool {
-        let count = self.position - self.paid
-        guard count >= Self.bytesPerLook else { return true }
-        self.paid = self.position
+    private mutating func chargeBudget() -> Bool {
+        let count = self.position - self.chargedBytes
+        guard count >= Self.bytesPerBudgetCheck else { return true }
+        self.chargedBytes = self.position
         return self.budget.allows(steps: count)
     }
 
-    private mutating func object(at place: Int, depth: Int) -> Bool {
+    private mutating func object(at nodeIndex: Int, depth: Int) -> Bool {
         self.position += 1
         self.skipSpace()
-        if self.take(UInt8(ascii: "}")) { return true }
-        let members = place < 0 ? nil : self.tree.nodes[place].members
+        if self.consume(UInt8(ascii: "}")) { return true }
+        let members = nodeIndex < 0 ? nil : self.tree.nodes[nodeIndex].members
         repeat {
             self.skipSpace()
             guard self.next == UInt8(ascii: "\""), let name = self.string(keeping: members != nil) else { return false }
             self.skipSpace()
-            guard self.take(UInt8(ascii: ":")) else { return false }
+            guard self.consume(UInt8(ascii: ":")) else { return false }
             let member = self.visit(members.flatMap { members in name.withBytes { members.value(of: $0) } })
             guard self.value(at: member, depth: depth + 1) else { return false }
             self.skipSpace()
-        } while self.take(UInt8(ascii: ","))
-        return self.take(UInt8(ascii: "}"))
+        } while self.consume(UInt8(ascii: ","))
+        return self.consume(UInt8(ascii: "}"))
     }
 
-    private mutating func array(at place: Int, depth: Int) -> Bool {
+    private mutating func array(at nodeIndex: Int, depth: Int) -> Bool {
         self.position += 1
         self.skipSpace()
-        if self.take(UInt8(ascii: "]")) { return true }
-        let elements = place < 0 ? [:] : self.tree.nodes[place].elements
+        if self.consume(UInt8(ascii: "]")) { return true }
+        let elements = nodeIndex < 0 ? [:] : self.tree.nodes[nodeIndex].elements
         var index = 0
         repeat {
             let element = self.visit(elements.isEmpty ? nil : elements[index])
             guard self.value(at: element, depth: depth + 1) else { return false }
             index += 1
             self.skipSpace()
-        } while self.take(UInt8(ascii: ","))
-        return self.take(UInt8(ascii: "]"))
+        } while self.consume(UInt8(ascii: ","))
+        return self.consume(UInt8(ascii: "]"))
     }
 
     private mutating func literal() -> Bool {
@@ -179,13 +179,13 @@ struct JSONScanner {
 
     /// Parses `[-] int [frac] [exp]`.
     private mutating func number() -> Bool {
-        _ = self.take(UInt8(ascii: "-"))
+        _ = self.consume(UInt8(ascii: "-"))
         let startsWithZero = self.next == UInt8(ascii: "0")
         let whole = self.digits()
         guard whole == 1 || (whole > 1 && !startsWithZero) else { return false }
-        if self.take(UInt8(ascii: ".")), self.digits() == 0 { return false }
-        if self.take(UInt8(ascii: "e")) || self.take(UInt8(ascii: "E")) {
-            if !self.take(UInt8(ascii: "+")) { _ = self.take(UInt8(ascii: "-")) }
+        if self.consume(UInt8(ascii: ".")), self.digits() == 0 { return false }
+        if self.consume(UInt8(ascii: "e")) || self.consume(UInt8(ascii: "E")) {
+            if !self.consume(UInt8(ascii: "+")) { _ = self.consume(UInt8(ascii: "-")) }
             return self.digits() > 0
         }
         return true
@@ -199,13 +199,13 @@ struct JSONScanner {
 
     private struct ScannedString {
         /// The raw bytes between the quotes.
-        let written: UnsafeRawBufferPointer
+        let raw: UnsafeRawBufferPointer
         /// The unescaped bytes; nil if there are no escapes or the string is not needed.
-        let plain: [UInt8]?
+        let unescaped: [UInt8]?
 
         /// Calls a closure with the decoded text.
         func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
-            self.plain?.withUnsafeBytes(body) ?? body(self.written)
+            self.unescaped?.withUnsafeBytes(body) ?? body(self.raw)
         }
     }
 
@@ -224,8 +224,8 @@ struct JSONScanner {
                 let end = self.position - 1
                 let hasEscapes = keeping && rest > start
                 if hasEscapes { text += self.bytes[rest..<end] }
-                let written = UnsafeRawBufferPointer(rebasing: self.bytes[start..<end])
-                return ScannedString(written: written, plain: hasEscapes ? text : nil)
+                let raw = UnsafeRawBufferPointer(rebasing: self.bytes[start..<end])
+                return ScannedString(raw: raw, unescaped: hasEscapes ? text : nil)
             case UInt8(ascii: "\\"):
                 let end = self.position - 1
                 guard let scalar = self.escape() else { return nil }
@@ -265,7 +265,7 @@ struct JSONScanner {
     private mutating func unicodeEscape() -> Unicode.Scalar? {
         guard let unit = self.hexadecimal() else { return nil }
         guard (0xD800..<0xDC00).contains(unit) else { return Unicode.Scalar(unit) }
-        guard self.take(UInt8(ascii: "\\")), self.take(UInt8(ascii: "u")), let low = self.hexadecimal(),
+        guard self.consume(UInt8(ascii: "\\")), self.consume(UInt8(ascii: "u")), let low = self.hexadecimal(),
             (0xDC00..<0xE000).contains(low)
         else { return nil }
         return Unicode.Scalar(0x10000 + (unit - 0xD800) << 10 + (low - 0xDC00))
@@ -276,7 +276,7 @@ struct JSONScanner {
         guard digits.count == 4 else { return nil }
         var value: UInt32 = 0
         for byte in digits {
-            guard let digit = FormScanner.digit(byte) else { return nil }
+            guard let digit = FormScanner.hexValue(byte) else { return nil }
             value = value << 4 | UInt32(digit)
         }
         self.position += 4

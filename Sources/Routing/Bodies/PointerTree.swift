@@ -24,22 +24,22 @@ struct JSONPointerTree: Sendable {
         var nodes = [PointerNode(parent: 0)]
         var members: [[[UInt8]: Int]] = [[:]]
         for (tokens, number) in pointers {
-            var place = 0
+            var nodeIndex = 0
             for token in tokens {
                 let name = Array(token.utf8)
-                if let known = members[place][name] {
-                    place = known
+                if let known = members[nodeIndex][name] {
+                    nodeIndex = known
                     continue
                 }
-                members[place][name] = nodes.count
-                if let index = Self.index(token) { nodes[place].elements[index] = nodes.count }
-                nodes.append(PointerNode(parent: place))
+                members[nodeIndex][name] = nodes.count
+                if let index = Self.index(token) { nodes[nodeIndex].elements[index] = nodes.count }
+                nodes.append(PointerNode(parent: nodeIndex))
                 members.append([:])
-                place = nodes.count - 1
+                nodeIndex = nodes.count - 1
             }
-            nodes[place].pointer = number
+            nodes[nodeIndex].pointer = number
         }
-        for (place, names) in members.enumerated() { nodes[place].members = ByteStringTable(names) }
+        for (nodeIndex, names) in members.enumerated() { nodes[nodeIndex].members = ByteStringTable(names) }
         self.nodes = nodes
         self.count = pointers.count
     }

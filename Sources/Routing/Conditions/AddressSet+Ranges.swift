@@ -8,7 +8,7 @@ extension AddressSet {
         self.init()
         for range in ranges {
             switch range {
-            case .unix: self.hasUnix = true
+            case .unix: self.includesUnixSockets = true
             case .network(let bytes, let prefix):
                 guard let address = bytes.withUnsafeBytes({ IPAddress(bytes: $0) }) else { continue }
                 // Treat an IPv4-mapped IPv6 network as IPv4.

@@ -7,7 +7,7 @@ final class BodyCondition: Sendable {
         case matches
         case fails
         /// The body has to be read first.
-        case unknown
+        case needsBody
     }
 
     private enum ValueMatcher: Sendable {
@@ -28,26 +28,26 @@ final class BodyCondition: Sendable {
 
     /// The maximum size of a matching body, in bytes.
     let limit: Int
-    private let place: Source
-    private let test: ValueMatcher
+    private let source: Source
+    private let matcher: ValueMatcher
 
     /// Compiles a condition and registers the attributes it reads.
     ///
     /// - Throws: ``RegularExpression/Failure``.
-    init(_ body: Route.Body, _ places: inout RequestAttributeRegistry) throws {
+    init(_ body: Route.Body, _ attributes: inout RequestAttributeRegistry) throws {
         self.limit = body.limit
-        self.place =
-            switch body.place {
-            case .json(let pointer): .json(places.pointer(pointer))
-            case .form(let name): .form(places.formField(name))
+        self.source =
+            switch body.selector {
+            case .json(let pointer): .json(attributes.pointer(pointer))
+            case .form(let name): .form(attributes.formField(name))
             case .whole: .whole
             }
-        self.test =
+        self.matcher =
             switch body.test {
             case .text(let text): .text(Array(text.utf8))
             case .literal(let text): .literal(Array(text.utf8))
             case .prefix(let text): .prefix(Array(text.utf8))
-            case .regex(let pattern): .regex(try RegularExpression(pattern, searches: body.place == .whole))
+            case .regex(let pattern): .regex(try RegularExpression(pattern, isUnanchored: body.selector == .whole))
             case .present(let wanted): .present(wanted)
             }
     }
@@ -55,18 +55,18 @@ final class BodyCondition: Sendable {
     /// Evaluates the condition.
     ///
     /// A body that is missing, too long or in another format does not match.
-    func verdict(_ request: RouteMatchContext) -> MatchResult {
+    func evaluate(_ request: RouteMatchContext) -> MatchResult {
         switch request.body {
         case .unusable:
             return .fails
         case .unread:
             // Skip reading the body if Content-Length already exceeds the limit.
             if case .length(let length) = request.parser.request.framing, length > UInt64(self.limit) { return .fails }
-            if case .form = self.place, !request.reading.isForm(request) { return .fails }
-            return .unknown
+            if case .form = self.source, !request.attributeCache.isForm(request) { return .fails }
+            return .needsBody
         case .whole(let body):
             guard body.count <= self.limit else { return .fails }
-            if case .form = self.place, !request.reading.isForm(request) { return .fails }
+            if case .form = self.source, !request.attributeCache.isForm(request) { return .fails }
             return self.matches(body, request) ? .matches : .fails
         }
     }
@@ -74,38 +74,38 @@ final class BodyCondition: Sendable {
     private func matches(_ body: UnsafeRawBufferPointer, _ request: RouteMatchContext) -> Bool {
         let budget = request.budget
         guard budget.allows(steps: 1) else { return false }
-        switch self.place {
+        switch self.source {
         case .whole:
-            guard case .regex(let expression) = self.test else { return false }
-            return expression.matches(body, within: budget) ?? false
+            guard case .regex(let regex) = self.matcher else { return false }
+            return regex.matches(body, within: budget) ?? false
         case .form(let field):
-            switch request.reading.formField(field, in: body, budget) {
-            case .unclear: return false
-            case .missing: return self.matchesNothing
+            switch request.attributeCache.formField(field, in: body, budget) {
+            case .ambiguous: return false
+            case .missing: return self.matchesMissingValue
             case .found(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
             }
         case .json(let pointer):
-            switch request.reading.value(pointer, in: body, budget) {
-            case .unclear: return false
-            case .missing: return self.matchesNothing
+            switch request.attributeCache.value(pointer, in: body, budget) {
+            case .ambiguous: return false
+            case .missing: return self.matchesMissingValue
             case .string(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
             case .literal(let value):
-                if case .literal(let wanted) = self.test { return wanted.isEqual(to: value) }
-                return self.isPresence
-            case .container: return self.isPresence
+                if case .literal(let wanted) = self.matcher { return wanted.isEqual(to: value) }
+                return self.testsPresence
+            case .container: return self.testsPresence
             }
         }
     }
 
-    private var matchesNothing: Bool { if case .present(false) = self.test { true } else { false } }
-    private var isPresence: Bool { if case .present(true) = self.test { true } else { false } }
+    private var matchesMissingValue: Bool { if case .present(false) = self.matcher { true } else { false } }
+    private var testsPresence: Bool { if case .present(true) = self.matcher { true } else { false } }
 
     private func matches(text: UnsafeRawBufferPointer, _ budget: MatchBudget) -> Bool {
-        switch self.test {
+        switch self.matcher {
         case .text(let wanted): wanted.isEqual(to: text)
         case .literal: false
         case .prefix(let prefix): prefix.isPrefix(of: text)
-        case .regex(let expression): expression.matches(text, within: budget) ?? false
+        case .regex(let regex): regex.matches(text, within: budget) ?? false
         case .present(let wanted): wanted
         }
     }

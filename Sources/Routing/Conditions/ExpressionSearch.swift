@@ -11,7 +11,7 @@ struct WindowedRegexSearch {
     /// The widest window, with which the search begins.
     static let windowMax = 4096
     /// The step limit per offset in the widest window.
-    static let leastSteps = UInt32(windowSteps / windowMax)
+    static let stepsPerOffsetMin = UInt32(windowSteps / windowMax)
 
     let code: OpaquePointer
     /// The PCRE2 match context of this search.
@@ -20,7 +20,7 @@ struct WindowedRegexSearch {
     let subject: UnsafeBufferPointer<UInt8>
     let budget: MatchBudget
     /// Whether the search stopped before trying every offset.
-    private(set) var isGivenUp = false
+    private(set) var wasAborted = false
 
     init(
         code: OpaquePointer,
@@ -38,7 +38,7 @@ struct WindowedRegexSearch {
 
     /// Whether any part of the value matches.
     mutating func run() -> Bool {
-        self.budget.look()
+        self.budget.checkClock()
         var (start, width) = (0, Self.windowMax)
         while start <= self.subject.count {
             // The last window ends where the value does.
@@ -56,7 +56,7 @@ struct WindowedRegexSearch {
                 width = min(2 * width, Self.windowMax)
             case PCRE2_ERROR_MATCHLIMIT, PCRE2_ERROR_DEPTHLIMIT, PCRE2_ERROR_HEAPLIMIT:
                 if width == 1 {
-                    self.isGivenUp = true
+                    self.wasAborted = true
                     start += 1
                 } else {
                     width = max(1, width / 16)
@@ -67,9 +67,9 @@ struct WindowedRegexSearch {
             default:
                 return false
             }
-            self.budget.look()
-            if self.budget.isSpent {
-                self.isGivenUp = true
+            self.budget.checkClock()
+            if self.budget.isExhausted {
+                self.wasAborted = true
                 return false
             }
         }

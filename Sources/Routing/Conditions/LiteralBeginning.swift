@@ -5,31 +5,31 @@ enum RegexLiteralPrefix {
     /// Returns the prefix, which may be empty.
     ///
     /// `isUnanchored` means the regex may match anywhere in a value.
-    static func bytes(of pattern: String, searches: Bool) -> [UInt8] {
+    static func bytes(of pattern: String, isUnanchored: Bool) -> [UInt8] {
         let pattern = Array(pattern.utf8)
         let isAnchored = pattern.first == UInt8(ascii: "^")
         // Options such as (?i) only affect what follows them, and a leading option ends the prefix.
-        guard isAnchored || !searches, !pattern.contains(UInt8(ascii: "|")) else { return [] }
+        guard isAnchored || !isUnanchored, !pattern.contains(UInt8(ascii: "|")) else { return [] }
         var bytes: [UInt8] = []
-        var place = isAnchored ? 1 : 0
-        while place < pattern.count {
-            var byte = pattern[place]
-            if byte == UInt8(ascii: "\\"), place + 1 < pattern.count, self.isPunctuation(pattern[place + 1]) {
-                place += 1
-                byte = pattern[place]
-            } else if self.special.contains(byte) {
+        var index = isAnchored ? 1 : 0
+        while index < pattern.count {
+            var byte = pattern[index]
+            if byte == UInt8(ascii: "\\"), index + 1 < pattern.count, self.isPunctuation(pattern[index + 1]) {
+                index += 1
+                byte = pattern[index]
+            } else if self.metacharacters.contains(byte) {
                 // A quantifier may apply to the previous byte, even across a comment or \E.
                 _ = bytes.popLast()
                 break
             }
             bytes.append(byte)
-            place += 1
+            index += 1
         }
         return bytes
     }
 
     /// The characters that are special outside a character class.
-    private static let special = Array("\\^$.[()?*+{".utf8)
+    private static let metacharacters = Array("\\^$.[()?*+{".utf8)
 
     /// Whether escaping the byte with a backslash makes it a literal.
     private static func isPunctuation(_ byte: UInt8) -> Bool {

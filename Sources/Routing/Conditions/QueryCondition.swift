@@ -8,25 +8,25 @@ struct QueryCondition: Sendable {
         case exact([[UInt8]])
         case prefix([[UInt8]])
         /// A regex, which with `matchesRawValue` is also tried on the undecoded value.
-        case regex(RegularExpression, seesEscapes: Bool)
+        case regex(RegularExpression, matchesRawValue: Bool)
         case present(Bool)
     }
 
     /// The indices in ``RequestPlaces`` of the parameter name's spellings.
-    private let places: [Int]
-    private let test: ValueMatcher
+    private let attributeIndices: [Int]
+    private let matcher: ValueMatcher
 
     /// Compiles a condition and registers the attributes it reads.
     ///
     /// - Throws: ``RegularExpression/Failure``.
-    init(_ condition: Route.NamedValue, _ places: inout RequestAttributeRegistry) throws {
-        self.places = Self.spellings(condition.name).map { places.parameter($0) }
-        self.test =
+    init(_ condition: Route.NamedValue, _ attributes: inout RequestAttributeRegistry) throws {
+        self.attributeIndices = Self.spellings(condition.name).map { attributes.parameter($0) }
+        self.matcher =
             switch condition.value {
             case .exact(let text): .exact(Self.spellings(text))
             case .prefix(let text): .prefix(Self.spellings(text))
             case .regex(let pattern):
-                .regex(try RegularExpression(pattern), seesEscapes: pattern.contains("%") || pattern.contains("\\+"))
+                .regex(try RegularExpression(pattern), matchesRawValue: pattern.contains("%") || pattern.contains("\\+"))
             case .present(let wanted): .present(wanted)
             }
     }
@@ -42,23 +42,23 @@ struct QueryCondition: Sendable {
 
     func matches(_ request: RouteMatchContext) -> Bool {
         var isPresent = false
-        for place in self.places {
-            let parameters = request.reading.parameters(place, of: request)
-            guard request.allowsLook(at: 1 + parameters.count) else { return false }
+        for index in self.attributeIndices {
+            let parameters = request.attributeCache.parameters(index, of: request)
+            guard request.chargeBudget(comparisons: 1 + parameters.count) else { return false }
             if parameters.contains(where: { self.matches($0, request) }) { return true }
             if !parameters.isEmpty { isPresent = true }
         }
-        return if case .present(let wanted) = self.test { wanted == isPresent } else { false }
+        return if case .present(let wanted) = self.matcher { wanted == isPresent } else { false }
     }
 
     private func matches(_ value: RequestAttributeCache.Parameter, _ request: RouteMatchContext) -> Bool {
-        switch self.test {
-        case .exact(let wanted): value.withText { Self.isAny(of: wanted, $0) }
+        switch self.matcher {
+        case .exact(let wanted): value.withDecodedValue { Self.isAny(of: wanted, $0) }
         case .prefix(let prefixes):
-            value.withText { decoded in prefixes.contains { $0.isPrefix(of: decoded) } }
-        case .regex(let expression, let seesEscapes):
-            value.withText { expression.matches($0, inHeadOf: request) }
-                || seesEscapes && expression.matches(value.written, inHeadOf: request)
+            value.withDecodedValue { decoded in prefixes.contains { $0.isPrefix(of: decoded) } }
+        case .regex(let regex, let matchesRawValue):
+            value.withDecodedValue { regex.matches($0, inHeadOf: request) }
+                || matchesRawValue && regex.matches(value.raw, inHeadOf: request)
         case .present(let wanted): wanted
         }
     }

@@ -10,13 +10,13 @@ package final class RegularExpression: @unchecked Sendable {
     ///
     /// PCRE2's default of 10 million takes about 0.1 s, too long for an event loop.
     private static let matchLimit: UInt32 = 50_000
-    private static let givenUp = Atomic<Int>(0)
+    private static let aborted = Atomic<Int>(0)
     /// The number of matches aborted as too expensive since the process started.
-    package static var givenUpCount: Int { givenUp.load(ordering: .relaxed) }
+    package static var abortedMatchCount: Int { aborted.load(ordering: .relaxed) }
 
-    private let searches: Bool
+    private let isUnanchored: Bool
     /// See ``LiteralBeginning``.
-    private let beginning: [UInt8]
+    private let literalPrefix: [UInt8]
     // Both are only read after `init`, which PCRE2 allows from any thread.
     private let code: OpaquePointer
     private let context: OpaquePointer
@@ -33,13 +33,13 @@ package final class RegularExpression: @unchecked Sendable {
     ///   - pattern: A PCRE2 pattern.
     ///   - isUnanchored: Whether it may match any part of a value instead of the whole.
     /// - Throws: ``Failure`` if the pattern is invalid.
-    package init(_ pattern: String, searches: Bool = false) throws {
+    package init(_ pattern: String, isUnanchored: Bool = false) throws {
         var errorCode: CInt = 0
         var errorOffset = 0
         let whole = UInt32(PCRE2_ANCHORED) | UInt32(PCRE2_ENDANCHORED)
         // In whole-value matches a dot also matches newlines, so that `/admin/.*` covers every path under it.
         let all = whole | UInt32(PCRE2_DOTALL)
-        let options = UInt32(PCRE2_DOLLAR_ENDONLY) | (searches ? UInt32(PCRE2_USE_OFFSET_LIMIT) : all)
+        let options = UInt32(PCRE2_DOLLAR_ENDONLY) | (isUnanchored ? UInt32(PCRE2_USE_OFFSET_LIMIT) : all)
         var pattern = pattern
         let compiled = pattern.withUTF8 {
             pcre2_compile_8($0.baseAddress, $0.count, options, &errorCode, &errorOffset, nil)
@@ -51,8 +51,8 @@ package final class RegularExpression: @unchecked Sendable {
         _ = pcre2_jit_compile_8(compiled, UInt32(PCRE2_JIT_COMPLETE))
         pcre2_set_match_limit_8(context, Self.matchLimit)
         pcre2_set_depth_limit_8(context, Self.matchLimit)
-        self.searches = searches
-        self.beginning = RegexLiteralPrefix.bytes(of: pattern, searches: searches)
+        self.isUnanchored = isUnanchored
+        self.literalPrefix = RegexLiteralPrefix.bytes(of: pattern, isUnanchored: isUnanchored)
         self.code = compiled
         self.context = context
     }
@@ -76,19 +76,19 @@ package final class RegularExpression: @unchecked Sendable {
     ///
     /// Returns nil and counts an aborted match if the cost limit is exceeded.
     package func matches(_ value: UnsafeRawBufferPointer, within budget: MatchBudget) -> Bool? {
-        guard self.beginning.isPrefix(of: value) else { return false }
+        guard self.literalPrefix.isPrefix(of: value) else { return false }
         let result = withUnsafePointer(to: UInt8(0)) { placeholder in
             // PCRE2 needs a non-null pointer even for an empty subject.
             let start = value.baseAddress?.assumingMemoryBound(to: UInt8.self) ?? placeholder
             let subject = UnsafeBufferPointer(start: start, count: value.count)
-            return self.searches ? self.finds(subject, budget) : self.matchesAll(subject, budget)
+            return self.isUnanchored ? self.matchesAnywhere(subject, budget) : self.matchesWhole(subject, budget)
         }
-        if result == nil { Self.givenUp.add(1, ordering: .relaxed) }
+        if result == nil { Self.aborted.add(1, ordering: .relaxed) }
         return result
     }
 
     /// Whether the whole value matches.
-    private func matchesAll(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
+    private func matchesWhole(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
         guard budget.allowsMatch(), let data = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(data) }
         return switch Self.match(self.code, subject, from: 0, data, self.context) {
@@ -100,10 +100,10 @@ package final class RegularExpression: @unchecked Sendable {
     }
 
     /// Whether any part of the value matches.
-    private func finds(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
+    private func matchesAnywhere(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
         if subject.count < WindowedRegexSearch.windowMax {
             guard budget.allowsSearch(from: subject.count + 1) else { return nil }
-            if let isFound = budget.shortSearch.finds(self.code, in: subject) { return isFound }
+            if let isFound = budget.shortSearch.matchesAnywhere(self.code, in: subject) { return isFound }
         }
         guard budget.allowsMatch(), let data = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(data) }
@@ -111,7 +111,7 @@ package final class RegularExpression: @unchecked Sendable {
         defer { pcre2_match_context_free_8(context) }
         var search = WindowedRegexSearch(code: self.code, context: context, data: data, subject: subject, budget: budget)
         let isFound = search.run()
-        return search.isGivenUp && !isFound ? nil : isFound
+        return search.wasAborted && !isFound ? nil : isFound
     }
 
     /// The ranges of the whole match and of each capture group; an empty array if there is no match.
@@ -122,10 +122,10 @@ package final class RegularExpression: @unchecked Sendable {
         defer { pcre2_match_data_free_8(data) }
         return value.withUnsafeBufferPointer { subject in
             guard Self.match(self.code, subject, from: 0, data, self.context) > 0,
-                let places = pcre2_get_ovector_pointer_8(data)
+                let offsets = pcre2_get_ovector_pointer_8(data)
             else { return [] }
             return (0..<Int(pcre2_get_ovector_count_8(data))).map { group in
-                let (start, end) = (places[2 * group], places[2 * group + 1])
+                let (start, end) = (offsets[2 * group], offsets[2 * group + 1])
                 // Unmatched groups are PCRE2_UNSET, which Swift reads as -1. With \K, the end may precede the start.
                 return start >= 0 && start <= end && end <= value.count ? start..<end : 0..<0
             }
@@ -156,29 +156,29 @@ package final class RegularExpression: @unchecked Sendable {
 extension RegularExpression {
     private struct Cache {
         /// Compiled regexes, keyed by pattern.
-        var expressions: [[UInt8]: RegularExpression] = [:]
+        var regexes: [[UInt8]: RegularExpression] = [:]
         /// The cache size at which unused regexes are evicted.
         var countMax = 0
     }
 
-    private static let known = Mutex(Cache())
+    private static let cache = Mutex(Cache())
 
     /// Returns the cached whole-value regex for a pattern, compiling it if necessary.
     ///
     /// A reload rebuilds all routes, and recompiling would dominate its time.
     static func shared(_ pattern: String) throws -> RegularExpression {
         let key = Array(pattern.utf8)
-        if let expression = self.known.withLock({ $0.expressions[key] }) { return expression }
-        let expression = try RegularExpression(pattern)
-        self.known.withLock { known in
-            if known.expressions.count >= known.countMax {
-                for key in Array(known.expressions.keys) where isKnownUniquelyReferenced(&known.expressions[key]) {
-                    known.expressions[key] = nil
+        if let regex = self.cache.withLock({ $0.regexes[key] }) { return regex }
+        let regex = try RegularExpression(pattern)
+        self.cache.withLock { cache in
+            if cache.regexes.count >= cache.countMax {
+                for key in Array(cache.regexes.keys) where isKnownUniquelyReferenced(&cache.regexes[key]) {
+                    cache.regexes[key] = nil
                 }
-                known.countMax = 2 * known.expressions.count + 16
+                cache.countMax = 2 * cache.regexes.count + 16
             }
-            known.expressions[key] = expression
+            cache.regexes[key] = regex
         }
-        return expression
+        return regex
     }
 }

@@ -10,23 +10,23 @@ package final class MatchBudget {
     /// A step in progress may overrun it by a few milliseconds.
     static let timeMax: Int64 = 20_000_000
     /// The steps between clock checks (tens of microseconds), since each check is a system call.
-    private static let stepsPerLook = 16_384
+    private static let stepsPerClockCheck = 16_384
     /// The steps charged for one regex match, which in rare cases takes half a millisecond.
-    private static let stepsOfMatch = 2_048
+    private static let stepsPerMatch = 2_048
     /// The steps charged per starting offset of a short search.
     ///
     /// The short searches between two clock checks then take no longer than the widest window of a long search.
-    private static let stepsOfStart = stepsPerLook / WindowedRegexSearch.windowMax
+    private static let stepsPerStartOffset = stepsPerClockCheck / WindowedRegexSearch.windowMax
 
     private var steps = 0
-    private var begin: Int64?
+    private var startTime: Int64?
     private var usedBefore: Int64 = 0
     /// How often the clock was read, for tests.
-    private(set) var lookCount = 0
+    private(set) var clockCheckCount = 0
     /// Whether the budget is used up, so that no further matching is attempted.
-    private(set) var isSpent = false
+    private(set) var isExhausted = false
     /// Whether matching the head was too expensive, leaving the route undetermined.
-    var leavesHeadUnclear = false
+    var isHeadMatchAborted = false
 
     /// Reusable state for searching short values.
     private(set) lazy var shortSearch = ShortRegexSearch()
@@ -34,51 +34,51 @@ package final class MatchBudget {
     package init() {}
 
     /// Resets the budget for a request that has already consumed `used` nanoseconds.
-    package func renew(used: Int64 = 0) {
+    package func reset(used: Int64 = 0) {
         self.steps = 0
-        self.begin = nil
+        self.startTime = nil
         self.usedBefore = used
-        self.isSpent = used > Self.timeMax
-        self.leavesHeadUnclear = false
+        self.isExhausted = used > Self.timeMax
+        self.isHeadMatchAborted = false
     }
 
     /// The CPU nanoseconds used so far.
     ///
     /// Work before the first clock check is not measured.
-    package var used: Int64 { self.usedBefore + (self.begin.map { Self.processorTime() - $0 } ?? 0) }
+    package var used: Int64 { self.usedBefore + (self.startTime.map { Self.cpuTime() - $0 } ?? 0) }
 
     /// Charges one regex match and returns whether it may run.
-    func allowsMatch() -> Bool { self.allows(steps: Self.stepsOfMatch) }
+    func allowsMatch() -> Bool { self.allows(steps: Self.stepsPerMatch) }
 
     /// Charges a short search with `starts` starting offsets and returns whether it may run.
     func allowsSearch(from starts: Int) -> Bool {
-        if self.begin == nil { self.look() }
-        return self.allows(steps: starts * Self.stepsOfStart)
+        if self.startTime == nil { self.checkClock() }
+        return self.allows(steps: starts * Self.stepsPerStartOffset)
     }
 
     /// Charges `steps` (bytes read or values compared) and returns whether the work may proceed.
     func allows(steps: Int) -> Bool {
         self.steps += steps
-        if self.steps >= Self.stepsPerLook {
-            self.look()
+        if self.steps >= Self.stepsPerClockCheck {
+            self.checkClock()
             // These steps have not run yet, so they count towards the next check.
             self.steps = steps
         }
-        return !self.isSpent
+        return !self.isExhausted
     }
 
     /// Checks the clock immediately.
     ///
     /// Used around expensive operations.
-    func look() {
+    func checkClock() {
         self.steps = 0
-        self.lookCount += 1
-        if self.begin == nil { self.begin = Self.processorTime() }
-        if self.used > Self.timeMax { self.isSpent = true }
+        self.clockCheckCount += 1
+        if self.startTime == nil { self.startTime = Self.cpuTime() }
+        if self.used > Self.timeMax { self.isExhausted = true }
     }
 
     /// This thread's CPU time in nanoseconds, which is independent of machine load.
-    private static func processorTime() -> Int64 {
+    private static func cpuTime() -> Int64 {
         var time = timespec()
         clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
         return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)

@@ -11,8 +11,8 @@ final class ShortRegexSearch {
         self.data = pcre2_match_data_create_8(1, nil)
         self.context = pcre2_match_context_create_8(nil)
         guard let context = self.context else { return }
-        pcre2_set_match_limit_8(context, WindowedRegexSearch.leastSteps)
-        pcre2_set_depth_limit_8(context, WindowedRegexSearch.leastSteps)
+        pcre2_set_match_limit_8(context, WindowedRegexSearch.stepsPerOffsetMin)
+        pcre2_set_depth_limit_8(context, WindowedRegexSearch.stepsPerOffsetMin)
     }
 
     deinit {
@@ -21,7 +21,7 @@ final class ShortRegexSearch {
     }
 
     /// Whether any part of a value matches; nil if the step limit is exceeded.
-    func finds(_ code: OpaquePointer, in subject: UnsafeBufferPointer<UInt8>) -> Bool? {
+    func matchesAnywhere(_ code: OpaquePointer, in subject: UnsafeBufferPointer<UInt8>) -> Bool? {
         guard self.data != nil, self.context != nil else { return nil }
         let result = pcre2_match_8(code, subject.baseAddress, subject.count, 0, 0, self.data, self.context)
         return switch result {

@@ -11,7 +11,7 @@ package final class TokenBucketTable: Sendable {
     /// The set associativity: the number of keys that fit in a cache line.
     private static let ways = 8
     /// The cap on the refill time that a member's report can cause: one week, in nanoseconds.
-    private static let horizon: UInt64 = 7 * 86_400 * 1_000_000_000
+    private static let refillTimeMax: UInt64 = 7 * 86_400 * 1_000_000_000
 
     private let sets: Int
     /// A secret mixed into the set index, so that clients cannot craft keys that evict others.
@@ -21,8 +21,8 @@ package final class TokenBucketTable: Sendable {
     /// The time at which each entry's bucket will be full.
     private nonisolated(unsafe) let fullAt: UnsafeMutablePointer<Atomic<UInt64>>
     /// Each entry's consumption not yet reported to other nodes, as refill time in nanoseconds.
-    private nonisolated(unsafe) let untold: UnsafeMutablePointer<Atomic<UInt64>>
-    private let hasUntold = Atomic<Bool>(false)
+    private nonisolated(unsafe) let unreported: UnsafeMutablePointer<Atomic<UInt64>>
+    private let hasUnreported = Atomic<Bool>(false)
 
     /// Creates a table of `sets` × 8 buckets.
     ///
@@ -32,11 +32,11 @@ package final class TokenBucketTable: Sendable {
         self.salt = salt
         self.keys = Self.zeros(sets * Self.ways)
         self.fullAt = Self.zeros(sets * Self.ways)
-        self.untold = Self.zeros(sets * Self.ways)
+        self.unreported = Self.zeros(sets * Self.ways)
     }
 
     deinit {
-        for column in [self.keys, self.fullAt, self.untold] { free(UnsafeMutableRawPointer(column)) }
+        for column in [self.keys, self.fullAt, self.unreported] { free(UnsafeMutableRawPointer(column)) }
     }
 
     /// Allocates zeroed memory.
@@ -64,17 +64,17 @@ package final class TokenBucketTable: Sendable {
             case .empty(let wait):
                 return wait
             case .taken(let next):
-                let (isDone, present) = (self.fullAt + entry).pointee.weakCompareExchange(
+                let (isDone, current) = (self.fullAt + entry).pointee.weakCompareExchange(
                     expected: seen,
                     desired: next,
                     ordering: .relaxed
                 )
                 if isDone {
-                    (self.untold + entry).pointee.wrappingAdd(bucket.interval, ordering: .relaxed)
-                    if !self.hasUntold.load(ordering: .relaxed) { self.hasUntold.store(true, ordering: .relaxed) }
+                    (self.unreported + entry).pointee.wrappingAdd(bucket.interval, ordering: .relaxed)
+                    if !self.hasUnreported.load(ordering: .relaxed) { self.hasUnreported.store(true, ordering: .relaxed) }
                     return nil
                 }
-                seen = present
+                seen = current
             }
         }
     }
@@ -86,15 +86,15 @@ package final class TokenBucketTable: Sendable {
         let entry = self.entry(of: key, now: now)
         var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
         while true {
-            let end = now + Self.horizon
-            let next = min(min(max(seen, now), end) + min(nanoseconds, Self.horizon), end)
-            let (isDone, present) = (self.fullAt + entry).pointee.weakCompareExchange(
+            let end = now + Self.refillTimeMax
+            let next = min(min(max(seen, now), end) + min(nanoseconds, Self.refillTimeMax), end)
+            let (isDone, current) = (self.fullAt + entry).pointee.weakCompareExchange(
                 expected: seen,
                 desired: next,
                 ordering: .relaxed
             )
             if isDone { return }
-            seen = present
+            seen = current
         }
     }
 
@@ -104,26 +104,26 @@ package final class TokenBucketTable: Sendable {
     ///   - count: The maximum number of buckets. The most used are returned; the rest wait for a later call.
     ///   - now: The current time.
     /// - Returns: Each key with the refill time of its consumed tokens.
-    package func takeUntold(atMost count: Int, now: UInt64) -> [(key: UInt64, nanoseconds: UInt64)] {
-        guard self.hasUntold.exchange(false, ordering: .relaxed) else { return [] }
+    package func takeUnreported(atMost count: Int, now: UInt64) -> [(key: UInt64, nanoseconds: UInt64)] {
+        guard self.hasUnreported.exchange(false, ordering: .relaxed) else { return [] }
         // Sorted by ascending consumption.
         var chosen: [(entry: Int, taken: UInt64)] = []
         for entry in 0..<self.sets * Self.ways {
-            let taken = (self.untold + entry).pointee.load(ordering: .relaxed)
+            let taken = (self.unreported + entry).pointee.load(ordering: .relaxed)
             guard taken > 0 else { continue }
             guard (self.fullAt + entry).pointee.load(ordering: .relaxed) > now else {
-                (self.untold + entry).pointee.store(0, ordering: .relaxed)
+                (self.unreported + entry).pointee.store(0, ordering: .relaxed)
                 continue
             }
             if chosen.count == count {
-                self.hasUntold.store(true, ordering: .relaxed)
+                self.hasUnreported.store(true, ordering: .relaxed)
                 guard let least = chosen.first, least.taken < taken else { continue }
                 chosen.removeFirst()
             }
             chosen.insert((entry, taken), at: chosen.firstIndex { $0.taken >= taken } ?? chosen.count)
         }
         return chosen.map { entry, _ in
-            let taken = (self.untold + entry).pointee.exchange(0, ordering: .relaxed)
+            let taken = (self.unreported + entry).pointee.exchange(0, ordering: .relaxed)
             return ((self.keys + entry).pointee.load(ordering: .relaxed), taken)
         }
     }
@@ -133,11 +133,11 @@ package final class TokenBucketTable: Sendable {
     /// Finds or allocates the entry for a key.
     private func entry(of key: UInt64, now: UInt64) -> Int {
         let key = max(1, key)
-        let first = Int(WeightedSplit.spread(key ^ self.salt) % UInt64(self.sets)) * Self.ways
+        let first = Int(WeightedSplit.mix(key ^ self.salt) % UInt64(self.sets)) * Self.ways
         while true {
             for entry in first..<first + Self.ways
             where (self.keys + entry).pointee.load(ordering: .relaxed) == key { return entry }
-            let taken = self.firstFull(from: first)
+            let taken = self.soonestFull(from: first)
             let owner = (self.keys + taken).pointee.load(ordering: .relaxed)
             let (isMine, _) = (self.keys + taken).pointee.compareExchange(
                 expected: owner,
@@ -146,15 +146,15 @@ package final class TokenBucketTable: Sendable {
             )
             guard isMine else { continue }
             // These are usually zero already, and concurrent requests with the same key may have written them.
-            let (fullAt, untold) = (self.fullAt + taken, self.untold + taken)
+            let (fullAt, unreported) = (self.fullAt + taken, self.unreported + taken)
             if fullAt.pointee.load(ordering: .relaxed) > now { fullAt.pointee.store(0, ordering: .relaxed) }
-            if untold.pointee.load(ordering: .relaxed) > 0 { untold.pointee.store(0, ordering: .relaxed) }
+            if unreported.pointee.load(ordering: .relaxed) > 0 { unreported.pointee.store(0, ordering: .relaxed) }
             return taken
         }
     }
 
     /// The entry in a set whose bucket will be full soonest.
-    private func firstFull(from first: Int) -> Int {
+    private func soonestFull(from first: Int) -> Int {
         var (best, bestTime) = (first, UInt64.max)
         for entry in first..<first + Self.ways {
             let time = (self.fullAt + entry).pointee.load(ordering: .relaxed)

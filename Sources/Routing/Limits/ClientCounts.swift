@@ -15,12 +15,12 @@ package final class ClientConnectionCounts: Sendable {
         /// The client's connections on the reporting node.
         package var count: UInt32
         /// Whether the other nodes should report their counts for this client.
-        package var asks: Bool
+        package var requestsCounts: Bool
 
-        package init(key: UInt64, count: UInt32, asks: Bool) {
+        package init(key: UInt64, count: UInt32, requestsCounts: Bool) {
             self.key = key
             self.count = count
-            self.asks = asks
+            self.requestsCounts = requestsCounts
         }
     }
 
@@ -28,7 +28,7 @@ package final class ClientConnectionCounts: Sendable {
     /// The maximum number of clients stored per remote node.
     ///
     /// Nodes report fewer than this.
-    private static let heardMax = 1 << 16
+    private static let remoteClientsMax = 1 << 16
 
     /// A separately locked subset of the clients, to reduce contention between event loops.
     private final class Shard: Sendable {
@@ -39,7 +39,7 @@ package final class ClientConnectionCounts: Sendable {
     /// How many nodes share the limits, this one included.
     private let nodes = Atomic(1)
     /// The latest report for each client, by node.
-    private let heard = Mutex<[String: [UInt64: Report]]>([:])
+    private let remoteReports = Mutex<[String: [UInt64: Report]]>([:])
 
     package init() {}
 
@@ -48,13 +48,13 @@ package final class ClientConnectionCounts: Sendable {
     // MARK: Connections
 
     /// Counts one more connection of a client, unless it has reached the limit; returns whether it was counted.
-    func enter(_ key: UInt64, limit: Int) -> Bool {
+    func acquire(_ key: UInt64, limit: Int) -> Bool {
         let nodes = self.nodes.load(ordering: .relaxed)
-        return self.shard(of: key).clients.withLock { $0.enter(key, limit: limit, nodes: nodes) }
+        return self.shard(of: key).clients.withLock { $0.acquire(key, limit: limit, nodes: nodes) }
     }
 
     /// Releases a counted connection.
-    func leave(_ key: UInt64) { self.shard(of: key).clients.withLock { $0.leave(key) } }
+    func release(_ key: UInt64) { self.shard(of: key).clients.withLock { $0.release(key) } }
 
     var clientCount: Int { self.shards.reduce(0) { $0 + $1.clients.withLock { $0.count } } }
 
@@ -63,7 +63,7 @@ package final class ClientConnectionCounts: Sendable {
     /// Sets the number of nodes that share the limits, including this one.
     package func share(among nodes: Int) {
         guard self.nodes.exchange(nodes, ordering: .relaxed) != nodes else { return }
-        for shard in self.shards { shard.clients.withLock { $0.review(nodes: nodes) } }
+        for shard in self.shards { shard.clients.withLock { $0.reevaluate(nodes: nodes) } }
     }
 
     /// The counts to send to other nodes.
@@ -87,23 +87,23 @@ package final class ClientConnectionCounts: Sendable {
     /// A count of 0 removes the client.
     package func receive(_ reports: [Report], from node: String) {
         guard !reports.isEmpty else { return }
-        self.heard.withLock { heard in
+        self.remoteReports.withLock { remoteReports in
             // Remove the value first to avoid copy-on-write.
-            var known = heard.removeValue(forKey: node) ?? [:]
+            var known = remoteReports.removeValue(forKey: node) ?? [:]
             for report in reports {
                 let (before, after) = (known[report.key], report.count > 0 ? report : nil)
-                guard before != after, before != nil || known.count < Self.heardMax else { continue }
+                guard before != after, before != nil || known.count < Self.remoteClientsMax else { continue }
                 known[report.key] = after
                 self.replace(before, by: after, of: report.key)
             }
-            if !known.isEmpty { heard[node] = known }
+            if !known.isEmpty { remoteReports[node] = known }
         }
     }
 
     /// Removes the counts of a node that has left.
     package func forget(_ node: String) {
-        self.heard.withLock { heard in
-            for report in (heard.removeValue(forKey: node) ?? [:]).values {
+        self.remoteReports.withLock { remoteReports in
+            for report in (remoteReports.removeValue(forKey: node) ?? [:]).values {
                 self.replace(report, by: nil, of: report.key)
             }
         }
@@ -127,5 +127,5 @@ package struct ClientConnectionSlot: Sendable {
         self.counts = counts
     }
 
-    package func leave() { self.counts.leave(self.key) }
+    package func release() { self.counts.release(self.key) }
 }

@@ -5,11 +5,11 @@ import HTTPWire
 
 /// The result of checking a client against a limit.
 package enum LimitOutcome: Sendable {
-    case free
+    case unlimited
     /// The client is admitted, and counts until the slot is released.
     case counted(ClientConnectionSlot)
     /// The client is rejected.
-    case refused(LocalResponseReason)
+    case rejected(LocalResponseReason)
 }
 
 /// The `client_limit` of one listener or route.
@@ -35,19 +35,19 @@ package final class ClientLimiter: Sendable {
     }
 
     /// Admits or rejects a request whose head was just parsed.
-    package func enter(_ request: RequestView) -> LimitOutcome {
-        self.key.value(of: request).map { self.enter($0, of: request.client.address) } ?? .free
+    package func admit(_ request: RequestView) -> LimitOutcome {
+        self.key.value(of: request).map { self.admit($0, of: request.client.address) } ?? .unlimited
     }
 
     /// Admits or rejects a TCP connection or UDP session by client address.
-    func enter(_ address: IPAddress?) -> LimitOutcome {
-        self.enter(self.key.value(of: address), of: address)
+    func admit(_ address: IPAddress?) -> LimitOutcome {
+        self.admit(self.key.value(of: address), of: address)
     }
 
-    private func enter(_ client: UInt64, of address: IPAddress?) -> LimitOutcome {
-        guard self.exempt.isEmpty || !self.exempt.contains(address) else { return .free }
-        let key = WeightedSplit.spread(client ^ self.seed)
-        guard self.counts.enter(key, limit: self.limit) else { return .refused(.clientLimit) }
+    private func admit(_ client: UInt64, of address: IPAddress?) -> LimitOutcome {
+        guard self.exempt.isEmpty || !self.exempt.contains(address) else { return .unlimited }
+        let key = WeightedSplit.mix(client ^ self.seed)
+        guard self.counts.acquire(key, limit: self.limit) else { return .rejected(.clientLimit) }
         return .counted(ClientConnectionSlot(key: key, in: self.counts))
     }
 }
@@ -58,16 +58,16 @@ package final class L4ClientLimits: Sendable {
     private let clients: ClientLimiter?
 
     /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
-    package init?(_ listener: Listener, maker: LimiterFactory) {
-        self.rate = maker.make(listener.rateLimit)
-        self.clients = maker.make(listener.clientLimit)
+    package init?(_ listener: Listener, factory: LimiterFactory) {
+        self.rate = factory.make(listener.rateLimit)
+        self.clients = factory.make(listener.clientLimit)
         let isHTTP = listener.streams == nil && listener.sessions == nil
         if isHTTP || self.rate == nil && self.clients == nil { return nil }
     }
 
     /// Admits or rejects a new TCP connection or UDP session.
-    package func enter(_ address: IPAddress?, now: UInt64) -> LimitOutcome {
-        if self.rate?.wait(for: address, now: now) != nil { return .refused(.rateLimited) }
-        return self.clients?.enter(address) ?? .free
+    package func admit(_ address: IPAddress?, now: UInt64) -> LimitOutcome {
+        if self.rate?.takeTokenOrDelay(for: address, now: now) != nil { return .rejected(.rateLimited) }
+        return self.clients?.admit(address) ?? .unlimited
     }
 }

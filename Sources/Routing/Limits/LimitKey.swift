@@ -16,13 +16,13 @@ package struct LimitKey: Sendable {
 
     /// The request's key; nil if its template expands to an empty string, which exempts the request.
     package func value(of request: RequestView) -> UInt64? {
-        if case .path = self.source { return RequestPath.withCompared(request.path) { XXH64.hash($0) } }
+        if case .path = self.source { return RequestPath.withNormalized(request.path) { XXH64.hash($0) } }
         var request = request
-        request.client.address = request.client.address?.subscriber
+        request.client.address = request.client.address?.clientNetwork
         if case .template(let template) = self.source {
-            if let key = template.key(request, comparesPath: true) { return key }
+            if let key = template.key(request, normalizesPath: true) { return key }
             // A request must not escape the limit by making the map lookup too expensive.
-            guard request.maps?.budget.leavesHeadUnclear == true else { return nil }
+            guard request.maps?.budget.isHeadMatchAborted == true else { return nil }
             return HashKeySource.clientKey(request.client.address)
         }
         return self.source.key(request)
@@ -31,22 +31,22 @@ package struct LimitKey: Sendable {
     /// The key of a TCP connection or UDP session, from its client address.
     func value(of address: IPAddress?) -> UInt64 {
         if case .none = self.source { return 0 }
-        return HashKeySource.clientKey(address?.subscriber)
+        return HashKeySource.clientKey(address?.clientNetwork)
     }
 }
 
 extension IPAddress {
     /// The address or network that counts as one client: IPv6 providers give each customer 2^64 addresses or more.
-    package var subscriber: IPAddress { self.isIPv4 ? self : IPAddress(high: self.high, low: 0) }
+    package var clientNetwork: IPAddress { self.isIPv4 ? self : IPAddress(high: self.high, low: 0) }
 }
 
 extension RequestPath {
     /// Calls `body` with the normalized path, so that all spellings of a path are equal.
-    static func withCompared<Result>(
+    static func withNormalized<Result>(
         _ path: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result {
-        guard !self.isPlain(path) else { return body(path) }
+        guard !self.isNormalized(path) else { return body(path) }
         return withUnsafeTemporaryAllocation(byteCount: 2 * path.count, alignment: 1) { memory in
             var path = path
             if DotSegments.occur(in: path), let length = DotSegments.resolve(path, into: memory) {

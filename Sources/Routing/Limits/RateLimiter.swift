@@ -36,16 +36,16 @@ package final class RateLimiter: Sendable {
     /// Takes a token for a request.
     ///
     /// Returns nil if the request is allowed; otherwise the nanoseconds until the next token.
-    package func wait(for request: RequestView, now: UInt64) -> UInt64? {
+    package func takeTokenOrDelay(for request: RequestView, now: UInt64) -> UInt64? {
         guard !self.isExempt(request.client.address), let key = self.key.value(of: request) else { return nil }
         let seed = request.parser.request.method == .options ? self.preflightSeed : self.seed
-        return self.table.take(from: self.bucket, key: WeightedSplit.spread(key ^ seed), now: now)
+        return self.table.take(from: self.bucket, key: WeightedSplit.mix(key ^ seed), now: now)
     }
 
     /// Takes a token for a TCP connection or UDP session, by client address.
-    func wait(for address: IPAddress?, now: UInt64) -> UInt64? {
+    func takeTokenOrDelay(for address: IPAddress?, now: UInt64) -> UInt64? {
         guard !self.isExempt(address) else { return nil }
-        let key = WeightedSplit.spread(self.key.value(of: address) ^ self.seed)
+        let key = WeightedSplit.mix(self.key.value(of: address) ^ self.seed)
         return self.table.take(from: self.bucket, key: key, now: now)
     }
 

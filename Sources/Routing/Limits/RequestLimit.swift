@@ -10,13 +10,13 @@ package enum RequestLimit: Sendable {
     case ban(CompiledBanRule)
 
     /// Whether the limit's key depends on these identity headers, which authentication has yet to set.
-    package func needs(_ names: HeaderNameSet, of request: RequestView) -> Bool {
+    package func dependsOn(_ names: HeaderNameSet, of request: RequestView) -> Bool {
         let key =
             switch self {
             case .rate(let limiter): limiter.key
             case .clients(let limiter): limiter.key
             case .ban(let rule): rule.key
             }
-        return request.proven?.isAsked(for: names) { _ = key.value(of: request) } == true
+        return request.identityHeaders?.isRead(for: names) { _ = key.value(of: request) } == true
     }
 }

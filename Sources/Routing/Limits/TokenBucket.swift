@@ -13,23 +13,23 @@ struct TokenBucket: Sendable, Equatable {
     }
 
     /// The cap on `fillTime`: above any real configuration, and low enough that sums cannot overflow.
-    private static let depthMax: UInt64 = 1 << 58
+    private static let fillTimeMax: UInt64 = 1 << 58
 
     /// The time to refill one token.
     let interval: UInt64
     /// The time to refill an empty bucket.
-    let depth: UInt64
+    let fillTime: UInt64
 
     init(_ limit: RateLimit) {
         self.interval = max(1, limit.period.nanoseconds / UInt64(limit.requests))
-        let (depth, isTooMuch) = self.interval.multipliedReportingOverflow(by: UInt64(limit.burst))
-        self.depth = isTooMuch ? Self.depthMax : min(depth, Self.depthMax)
+        let (fillTime, overflow) = self.interval.multipliedReportingOverflow(by: UInt64(limit.burst))
+        self.fillTime = overflow ? Self.fillTimeMax : min(fillTime, Self.fillTimeMax)
     }
 
     /// Creates a bucket of `count` tokens that refills in one minute.
     init(perMinute count: UInt64) {
         self.interval = max(1, 60_000_000_000 / count)
-        self.depth = self.interval * count
+        self.fillTime = self.interval * count
     }
 
     /// Takes a token.
@@ -37,7 +37,7 @@ struct TokenBucket: Sendable, Equatable {
     /// A `fullAt` in the past means that the bucket is full.
     func take(fullAt: UInt64, now: UInt64) -> Result {
         let next = max(fullAt, now) + self.interval
-        guard next - now > self.depth else { return .taken(fullAt: next) }
-        return .empty(wait: next - now - self.depth)
+        guard next - now > self.fillTime else { return .taken(fullAt: next) }
+        return .empty(wait: next - now - self.fillTime)
     }
 }

@@ -22,9 +22,9 @@ package final class ValidatedMapCache: Sendable {
 
     private let entries = Mutex<[Entry]>([])
 
-    func keep(_ index: MapIndex, of file: MapFile, _ stamp: FileStamp) {
+    func store(_ index: MapIndex, of file: MapFile, _ stamp: FileStamp) {
         // A file that is still being written may change without its stamp changing.
-        guard !stamp.isFresh else { return }
+        guard !stamp.isRecentlyModified else { return }
         self.entries.withLock { entries in
             entries.removeAll { $0.file == file }
             entries.append(Entry(file: file, stamp: stamp, index: index))
@@ -38,5 +38,5 @@ package final class ValidatedMapCache: Sendable {
     }
 
     /// Clears the cache once the configuration has been applied or rejected.
-    package func forget() { self.entries.withLock { $0 = [] } }
+    package func removeAll() { self.entries.withLock { $0 = [] } }
 }

@@ -13,7 +13,7 @@ struct MapIndex: Sendable {
         case networks(NetworkTable)
         /// A prefix table with its distinct key lengths, longest first.
         case prefixes(ByteStringTable, lengths: [Int])
-        case expressions([(expression: RegularExpression, value: Int)])
+        case regexes([(expression: RegularExpression, value: Int)])
     }
 
     enum LookupResult {
@@ -21,10 +21,10 @@ struct MapIndex: Sendable {
         /// A value and, for a regex entry, its capture ranges in the key.
         case value(MapValue, groups: [Range<Int>])
         /// The lookup exceeded the budget.
-        case unclear
+        case overBudget
     }
 
-    private let form: Storage
+    private let storage: Storage
     /// The deduplicated values.
     ///
     /// Large tables usually have few distinct ones.
@@ -49,17 +49,17 @@ struct MapIndex: Sendable {
         }
         let key = { (entry: MapEntry) in ignoresCase ? entry.key.map(\.lowercase) : Array(entry.key) }
         switch kind {
-        case .exact: self.form = .exact(table(entries, key))
+        case .exact: self.storage = .exact(table(entries, key))
         case .prefix:
             let lengths = Set(entries.map(\.key.count)).sorted(by: >)
-            self.form = .prefixes(table(entries, key), lengths: lengths)
+            self.storage = .prefixes(table(entries, key), lengths: lengths)
         case .hosts:
             for entry in entries { try Self.checkHost(entry) }
             let dot = UInt8(ascii: ".")
             // `.example.com` matches the domain and all its subdomains.
             let names = entries.lazy.filter { $0.key.first != UInt8(ascii: "*") }
             let wildcards = entries.lazy.filter { $0.key.first == UInt8(ascii: "*") || $0.key.first == dot }
-            self.form = .hosts(
+            self.storage = .hosts(
                 exact: table(names) { ($0.key.first == dot ? $0.key.dropFirst() : $0.key).map(\.lowercase) },
                 wildcards: table(wildcards) { $0.key.drop { $0 != dot }.dropFirst().map(\.lowercase) }
             )
@@ -67,11 +67,11 @@ struct MapIndex: Sendable {
             var networks = NetworkTable()
             for entry in entries { try networks.add(entry, value: number(of: entry.value)) }
             networks.finish()
-            self.form = .networks(networks)
+            self.storage = .networks(networks)
         case .regex:
-            var expressions: [(RegularExpression, Int)] = []
-            for entry in entries { expressions.append((try Self.expression(entry), number(of: entry.value))) }
-            self.form = .expressions(expressions)
+            var regexes: [(RegularExpression, Int)] = []
+            for entry in entries { regexes.append((try Self.expression(entry), number(of: entry.value))) }
+            self.storage = .regexes(regexes)
         }
         self.values = values
         self.ignoresCase = ignoresCase
@@ -79,7 +79,7 @@ struct MapIndex: Sendable {
 
     private static func expression(_ entry: MapEntry) throws(MapError) -> RegularExpression {
         do {
-            return try RegularExpression(String(decoding: entry.key, as: UTF8.self), searches: true)
+            return try RegularExpression(String(decoding: entry.key, as: UTF8.self), isUnanchored: true)
         } catch {
             throw MapError("is not a valid regex (PCRE2): \(error); correct it", in: entry)
         }
@@ -94,32 +94,32 @@ struct MapIndex: Sendable {
     }
 
     func find(_ key: UnsafeRawBufferPointer, _ budget: MatchBudget) -> LookupResult {
-        guard budget.allows(steps: 1 + key.count / 16) else { return .unclear }
-        switch self.form {
+        guard budget.allows(steps: 1 + key.count / 16) else { return .overBudget }
+        switch self.storage {
         case .exact(let table):
-            return self.finding(self.ignoresCase ? key.withLowercase { table.value(of: $0) } : table.value(of: key))
+            return self.lookupResult(self.ignoresCase ? key.withLowercase { table.value(of: $0) } : table.value(of: key))
         case .hosts(let exact, let wildcards):
-            return self.finding(key.withLowercase { Self.host($0, exact, wildcards) })
+            return self.lookupResult(key.withLowercase { Self.host($0, exact, wildcards) })
         case .networks(let networks):
-            return self.finding(IPAddress(text: key).flatMap { networks.value(of: $0) })
+            return self.lookupResult(IPAddress(text: key).flatMap { networks.value(of: $0) })
         case .prefixes(let table, let lengths):
             let find = { (key: UnsafeRawBufferPointer) in Self.prefix(key, table, lengths, budget) }
             let value = self.ignoresCase ? key.withLowercase(find) : find(key)
-            return budget.isSpent ? .unclear : self.finding(value)
-        case .expressions(let expressions):
-            for (expression, value) in expressions {
-                guard let isMatch = expression.matches(key, within: budget) else { return .unclear }
+            return budget.isExhausted ? .overBudget : self.lookupResult(value)
+        case .regexes(let regexes):
+            for (regex, value) in regexes {
+                guard let isMatch = regex.matches(key, within: budget) else { return .overBudget }
                 guard isMatch else { continue }
-                guard case .template(let template) = self.values[value], template.hasGroups else {
-                    return self.finding(value)
+                guard case .template(let template) = self.values[value], template.usesCaptures else {
+                    return self.lookupResult(value)
                 }
-                return .value(self.values[value], groups: expression.groups(Array(key)))
+                return .value(self.values[value], groups: regex.groups(Array(key)))
             }
             return .none
         }
     }
 
-    private func finding(_ value: Int?) -> LookupResult {
+    private func lookupResult(_ value: Int?) -> LookupResult {
         value.map { .value(self.values[$0], groups: []) } ?? .none
     }
 
@@ -203,9 +203,9 @@ extension UInt8 {
 extension UnsafeRawBufferPointer {
     /// Calls `body` with a lowercased copy.
     fileprivate func withLowercase<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
-        withUnsafeTemporaryAllocation(byteCount: self.count, alignment: 1) { small in
-            for index in self.indices { small[index] = self[index].lowercase }
-            return body(UnsafeRawBufferPointer(small))
+        withUnsafeTemporaryAllocation(byteCount: self.count, alignment: 1) { lowered in
+            for index in self.indices { lowered[index] = self[index].lowercase }
+            return body(UnsafeRawBufferPointer(lowered))
         }
     }
 }

@@ -35,12 +35,12 @@ package final class MapTable: Sendable {
     }
 
     /// Whether lookups try regexes sequentially.
-    var isCostly: Bool { self.kind == .regex }
+    var isExpensive: Bool { self.kind == .regex }
     /// A counter that changes whenever the entries may have changed.
     var version: Int { self.changes.load(ordering: .acquiring) }
 
     /// The most recently loaded entries.
-    var present: MapIndex { self.index.withLock { $0 } }
+    var currentIndex: MapIndex { self.index.withLock { $0 } }
 
     /// Reloads the file, keeping the old entries if it throws.
     ///
@@ -59,7 +59,7 @@ package final class MapTable: Sendable {
         let file = MapFile(path: path, kind: kind, ignoresCase: ignoresCase)
         do throws(MapError) {
             let (index, stamp) = try self.index(of: file)
-            ValidatedMapCache.shared.keep(index, of: file, stamp)
+            ValidatedMapCache.shared.store(index, of: file, stamp)
             return []
         } catch {
             return [FileProblem(error.description)]
@@ -75,7 +75,7 @@ package final class MapTable: Sendable {
         let path = file.path
         let content: FileContents
         do throws(FileReadError) {
-            content = try FileContents(path: path, sizeMax: self.sizeMax, isRegular: true)
+            content = try FileContents(path: path, maxSize: self.sizeMax, isRegular: true)
         } catch {
             throw MapError("\(path): cannot be read: \(error.text)")
         }

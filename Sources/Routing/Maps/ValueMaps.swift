@@ -24,20 +24,20 @@ package struct CompiledMap: Sendable {
     }
 
     /// Whether lookups are expensive enough to cache.
-    fileprivate var isCostly: Bool { self.tables.contains(where: \.isCostly) }
+    fileprivate var isExpensive: Bool { self.tables.contains(where: \.isExpensive) }
     /// A counter that changes whenever lookup results may have changed.
     fileprivate var version: Int { self.tables.reduce(0) { $0 + $1.version } }
 
     fileprivate func key(of values: TemplateValues) -> [UInt8] {
         var key: [UInt8] = []
-        self.key.write(values.forKey, to: &key)
+        self.key.write(values.forMapKey, to: &key)
         return key
     }
 
     /// The regex captures in the request's key, if any.
     fileprivate func groups(of found: LookupResult, in key: [UInt8], _ values: TemplateValues) -> RegexCaptures? {
         guard !found.groups.isEmpty else { return nil }
-        var text = self.key.compared(values.forKey)
+        var text = self.key.normalized(values.forMapKey)
         // The key can differ on re-expansion: a nested map yields its default once the budget is exhausted.
         if text.bytes != key {
             text = NormalizedText()
@@ -50,10 +50,10 @@ package struct CompiledMap: Sendable {
     fileprivate func find(_ key: [UInt8], _ budget: MatchBudget) -> LookupResult? {
         key.withUnsafeBytes { key in
             for table in self.tables {
-                switch table.present.find(key, budget) {
+                switch table.currentIndex.find(key, budget) {
                 case .none: continue
                 case .value(let value, let groups): return LookupResult(value: value, groups: groups)
-                case .unclear: return nil
+                case .overBudget: return nil
                 }
             }
             return LookupResult(value: self.fallback)
@@ -87,7 +87,7 @@ package final class MapEvaluator {
     /// The last lookup in each regex map, by name.
     ///
     /// Routes, templates and limits often repeat a lookup within one request.
-    private var searches: [String: CachedLookup] = [:]
+    private var cachedLookups: [String: CachedLookup] = [:]
 
     /// Creates an evaluator that uses the event loop's `budget`.
     package init(_ maps: CompiledMaps, budget: MatchBudget) {
@@ -98,15 +98,15 @@ package final class MapEvaluator {
     /// Appends a map's value for a request.
     ///
     /// Returns false if the value is empty.
-    func write(_ name: String, _ values: TemplateValues, for place: EscapingContext, to output: inout [UInt8]) -> Bool {
+    func write(_ name: String, _ values: TemplateValues, for context: EscapingContext, to output: inout [UInt8]) -> Bool {
         guard let map = self.maps[name] else { return false }
         let count = output.count
         let key = map.key(of: values)
         let found = self.find(in: map, key)
         switch found.value {
-        case .text(let text): place.write(text, .reference, to: &output)
+        case .text(let text): context.write(text, .reference, to: &output)
         case .template(let template):
-            template.write(values.with(map.groups(of: found, in: key, values)), for: place, to: &output)
+            template.write(values.with(map.groups(of: found, in: key, values)), for: context, to: &output)
         }
         return output.count > count
     }
@@ -115,15 +115,15 @@ package final class MapEvaluator {
     ///
     /// If the budget is exceeded, records that in the budget and returns the default.
     private func find(in map: CompiledMap, _ key: [UInt8]) -> CompiledMap.LookupResult {
-        let version = map.isCostly ? map.version : nil
-        if let version, let last = self.searches[map.name], last.version == version, last.key == key {
+        let version = map.isExpensive ? map.version : nil
+        if let version, let last = self.cachedLookups[map.name], last.version == version, last.key == key {
             return last.found
         }
         guard let found = map.find(key, self.budget) else {
-            self.budget.leavesHeadUnclear = true
+            self.budget.isHeadMatchAborted = true
             return CompiledMap.LookupResult(value: map.fallback)
         }
-        if let version { self.searches[map.name] = CachedLookup(key: key, version: version, found: found) }
+        if let version { self.cachedLookups[map.name] = CachedLookup(key: key, version: version, found: found) }
         return found
     }
 }

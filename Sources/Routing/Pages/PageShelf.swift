@@ -24,7 +24,7 @@ package final class ErrorPageCache: Sendable {
     private static func read(_ path: String, as format: ResponseSettings.ErrorPage.Format) throws(ErrorPageLoadError) -> ErrorPageTemplate {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, sizeMax: self.sizeMax, isRegular: true).bytes
+            bytes = try FileContents(path: path, maxSize: self.sizeMax, isRegular: true).bytes
         } catch {
             throw ErrorPageLoadError("\(path): cannot be read: \(error.text)")
         }
@@ -36,12 +36,12 @@ package final class ErrorPageCache: Sendable {
         case .html: return ErrorPageTemplate(text, format: .html)
         case .json: return ErrorPageTemplate(text, format: .json)
         case .txt: return ErrorPageTemplate(text, format: .text)
-        case .http: return try self.wholeAnswer(text, path)
+        case .http: return try self.parseRawResponse(text, path)
         }
     }
 
     /// Parses an HAProxy error file, which holds a complete HTTP response.
-    private static func wholeAnswer(_ text: String, _ path: String) throws(ErrorPageLoadError) -> ErrorPageTemplate {
+    private static func parseRawResponse(_ text: String, _ path: String) throws(ErrorPageLoadError) -> ErrorPageTemplate {
         let gap = text.firstRange(of: "\r\n\r\n") ?? text.firstRange(of: "\n\n")
         guard text.hasPrefix("HTTP/"), let gap else {
             throw ErrorPageLoadError(
@@ -49,8 +49,8 @@ package final class ErrorPageCache: Sendable {
             )
         }
         let lines = text[..<gap.lowerBound].split(whereSeparator: \.isNewline)
-        let field = lines.first { $0.lowercased().hasPrefix("content-type:") }
-        let type = field.map { $0.dropFirst("content-type:".count).drop { $0 == " " } }.map(String.init) ?? "text/html"
+        let header = lines.first { $0.lowercased().hasPrefix("content-type:") }
+        let type = header.map { $0.dropFirst("content-type:".count).drop { $0 == " " } }.map(String.init) ?? "text/html"
         guard type.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
             throw ErrorPageLoadError("\(path): Content-Type contains non-ASCII characters; remove them")
         }
@@ -72,9 +72,9 @@ package struct ErrorPageLoadError: Error, CustomStringConvertible {
 
     /// Validates an error page file and returns its problems, if any.
     package static func problems(ofPage path: String) -> [FileProblem] {
-        let ending = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
+        let fileExtension = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         do throws(ErrorPageLoadError) {
-            _ = try ErrorPageCache().page(at: path, as: ResponseSettings.ErrorPage.Format(rawValue: ending) ?? .html)
+            _ = try ErrorPageCache().page(at: path, as: ResponseSettings.ErrorPage.Format(rawValue: fileExtension) ?? .html)
             return []
         } catch {
             return [FileProblem(error.description)]

@@ -15,7 +15,7 @@ package final class ErrorPageTemplate: Sendable {
 
     private enum Part: Sendable {
         case text([UInt8])
-        case fact(Placeholder)
+        case placeholder(Placeholder)
         case value(Template.Variable, fallback: [UInt8])
     }
 
@@ -33,7 +33,7 @@ package final class ErrorPageTemplate: Sendable {
     }
 
     /// The request variables that the template uses.
-    package var values: [Template.Variable] {
+    package var variables: [Template.Variable] {
         self.parts.compactMap { if case .value(let value, _) = $0 { value } else { nil } }
     }
 
@@ -41,14 +41,14 @@ package final class ErrorPageTemplate: Sendable {
         // Leave unknown names alone, because JavaScript also uses `${…}`.
         Template(text).parts.flatMap { part -> [Part] in
             switch part {
-            case .text(let text): self.facts(in: text)
+            case .text(let text): self.placeholders(in: text)
             case .value(let value, let fallback): [.value(value, fallback: Array(fallback.utf8))]
             case .logged(_, let fallback): [.text(Array(fallback.utf8))]
             }
         }
     }
 
-    private static func facts(in text: String) -> [Part] {
+    private static func placeholders(in text: String) -> [Part] {
         var parts: [Part] = []
         var literal: [UInt8] = []
         var rest = text[...]
@@ -56,11 +56,11 @@ package final class ErrorPageTemplate: Sendable {
             literal += rest[..<start.lowerBound].utf8
             rest = rest[start.upperBound...]
             let name = rest.prefix { $0 != "}" }
-            guard let fact = Placeholder(rawValue: String(name)), name.endIndex < rest.endIndex else {
+            guard let placeholder = Placeholder(rawValue: String(name)), name.endIndex < rest.endIndex else {
                 literal += "${".utf8
                 continue
             }
-            parts += [.text(literal), .fact(fact)]
+            parts += [.text(literal), .placeholder(placeholder)]
             literal = []
             rest = rest[name.endIndex...].dropFirst()
         }
@@ -68,8 +68,8 @@ package final class ErrorPageTemplate: Sendable {
     }
 
     /// Renders the page, escaping request values for its format.
-    package func body(_ facts: ErrorResponseInfo, _ values: [CapturedVariable]) -> [UInt8] {
-        let place: EscapingContext =
+    package func body(_ info: ErrorResponseInfo, _ variables: [CapturedVariable]) -> [UInt8] {
+        let context: EscapingContext =
             switch self.format {
             case .html: .markup
             case .json: .json
@@ -79,10 +79,10 @@ package final class ErrorPageTemplate: Sendable {
         for part in self.parts {
             switch part {
             case .text(let text): body += text
-            case .fact(let fact): place.write(facts[fact].utf8, .word, to: &body)
+            case .placeholder(let placeholder): context.write(info[placeholder].utf8, .word, to: &body)
             case .value(let value, let fallback):
-                if let noted = values.first(where: { $0.value == value }), let bytes = noted.bytes {
-                    place.write(bytes, noted.kind, to: &body)
+                if let captured = variables.first(where: { $0.value == value }), let bytes = captured.bytes {
+                    context.write(bytes, captured.kind, to: &body)
                 } else {
                     body += fallback
                 }
@@ -110,8 +110,8 @@ package struct ErrorResponseInfo {
         self.requestID = requestID
     }
 
-    subscript(fact: ErrorPageTemplate.Placeholder) -> String {
-        switch fact {
+    subscript(placeholder: ErrorPageTemplate.Placeholder) -> String {
+        switch placeholder {
         case .status: "\(self.status)"
         case .phrase: self.phrase
         case .reason: self.reason

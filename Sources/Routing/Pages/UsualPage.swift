@@ -3,19 +3,19 @@ package import HTTPWire
 /// The built-in error pages, used when no custom page is configured.
 package enum DefaultErrorPage {
     /// The body in a format; nil for plain text, which is the status alone.
-    package static func body(_ facts: ErrorResponseInfo, as format: ResponseFormat) -> String? {
+    package static func body(_ info: ErrorResponseInfo, as format: ResponseFormat) -> String? {
         switch format {
         case .text: nil
-        case .json: self.problem(facts)
-        case .html: self.page(facts)
+        case .json: self.problemDetails(info)
+        case .html: self.page(info)
         }
     }
 
     /// An RFC 9457 problem details document of type `about:blank`.
-    private static func problem(_ facts: ErrorResponseInfo) -> String {
-        let request = facts.requestID.isEmpty ? "" : ",\"request_id\":\"\(self.escaped(facts.requestID, for: .json))\""
+    private static func problemDetails(_ info: ErrorResponseInfo) -> String {
+        let request = info.requestID.isEmpty ? "" : ",\"request_id\":\"\(self.escaped(info.requestID, for: .json))\""
         return """
-            {"type":"about:blank","title":"\(facts.phrase)","status":\(facts.status),"time":"\(facts.time)"\(request)}
+            {"type":"about:blank","title":"\(info.phrase)","status":\(info.status),"time":"\(info.time)"\(request)}
 
             """
     }
@@ -23,23 +23,23 @@ package enum DefaultErrorPage {
     /// A self-contained HTML page.
     ///
     /// Its footer has the details that a user can quote to support.
-    private static func page(_ facts: ErrorResponseInfo) -> String {
-        let (title, advice) = self.words(for: facts.status)
-        return self.page(facts, title: title, advice: advice, link: nil)
+    private static func page(_ info: ErrorResponseInfo) -> String {
+        let (title, advice) = self.wording(for: info.status)
+        return self.page(info, title: title, advice: advice, link: nil)
     }
 
     /// Renders the page with custom wording and an optional link to a next step.
-    package static func page(_ facts: ErrorResponseInfo, title: String, advice: String, link: (text: String, target: String)?)
+    package static func page(_ info: ErrorResponseInfo, title: String, advice: String, link: (text: String, target: String)?)
         -> String
     {
         let anchor = link.map { " <a href=\"\(self.escaped($0.target, for: .markup))\">\($0.text)</a>" } ?? ""
-        let request = facts.requestID.isEmpty ? "" : "<br>\(self.escaped(facts.requestID, for: .markup))"
+        let request = info.requestID.isEmpty ? "" : "<br>\(self.escaped(info.requestID, for: .markup))"
         return """
             <!doctype html>
             <html lang="en">
             <meta charset="utf-8">
             <meta name="viewport" content="width=device-width, initial-scale=1">
-            <title>\(facts.status) \(facts.phrase)</title>
+            <title>\(info.status) \(info.phrase)</title>
             <style>
             :root { color-scheme: light dark; --ground: #f5f6f8; --text: #20252c; --quiet: #667080; --line: #d9dde3 }
             @media (prefers-color-scheme: dark) {
@@ -55,10 +55,10 @@ package enum DefaultErrorPage {
               font: .875rem/1.5 ui-monospace, monospace; overflow-wrap: anywhere }
             </style>
             <main>
-            <p class="status">\(facts.status) \(facts.phrase)</p>
+            <p class="status">\(info.status) \(info.phrase)</p>
             <h1>\(title)</h1>
             <p>\(self.escaped(advice, for: .markup))\(anchor)</p>
-            <p class="facts">\(facts.time)\(request)</p>
+            <p class="facts">\(info.time)\(request)</p>
             </main>
             </html>
 
@@ -66,7 +66,7 @@ package enum DefaultErrorPage {
     }
 
     /// The title and advice shown for a status.
-    private static func words(for status: Int) -> (title: String, advice: String) {
+    private static func wording(for status: Int) -> (title: String, advice: String) {
         switch status {
         case 401: ("You need to sign in", "This page is only for people who have an account here.")
         case 403: ("You may not see this page", "If you should be able to, ask whoever runs this site.")
@@ -81,9 +81,9 @@ package enum DefaultErrorPage {
         }
     }
 
-    private static func escaped(_ text: String, for place: EscapingContext) -> String {
+    private static func escaped(_ text: String, for context: EscapingContext) -> String {
         var output: [UInt8] = []
-        place.write(text.utf8, .text, to: &output)
+        context.write(text.utf8, .text, to: &output)
         return String(decoding: output, as: UTF8.self)
     }
 }

@@ -30,18 +30,18 @@ extension HashKeySource {
     ///
     /// Falls back to the client address if the header or cookie is missing or the template is empty.
     package func key(_ request: RequestView) -> UInt64 {
-        self.ownKey(request) ?? Self.clientKey(request.client.address)
+        self.keyIfPresent(request) ?? Self.clientKey(request.client.address)
     }
 
     /// The request's hash key, or nil if the attribute is missing.
-    package func ownKey(_ request: RequestView) -> UInt64? {
+    package func keyIfPresent(_ request: RequestView) -> UInt64? {
         switch self {
         case .none:
             return 0
         case .clientAddress:
             return Self.clientKey(request.client.address)
-        case .header(let field):
-            return field.withFirst(in: request) { $0.map { XXH64.hash($0) } }
+        case .header(let header):
+            return header.withFirst(in: request) { $0.map { XXH64.hash($0) } }
         case .cookie(let name):
             let value = name.withUnsafeBytes {
                 RequestValues.cookie($0, parser: request.parser, bytes: request.bytes)

@@ -12,13 +12,13 @@ package final class IdentityHeaderLines: Sendable {
     /// The edits that add the headers to a request.
     package let changes: HeaderEdits
     /// The same edits, for a request with no other changes.
-    package let onlyChanges: RequestChanges
+    package let requestChanges: RequestChanges
 
     package init(_ all: [Line]) {
         self.all = all
         self.values = all.map { (HeaderNameSet([$0.name]), $0.value) }
         self.changes = HeaderEdits(nil, dropping: all.map(\.name), adding: all)
-        self.onlyChanges = RequestChanges(nil, followedBy: self.changes)
+        self.requestChanges = RequestChanges(nil, followedBy: self.changes)
     }
 }
 
@@ -32,8 +32,8 @@ package final class IdentityHeaders {
     /// The headers set by authentication.
     package let lines: IdentityHeaderLines
     /// The names being watched by ``isRead(for:by:)``.
-    private var awaited: HeaderNameSet?
-    private var isAsked = false
+    private var watchedNames: HeaderNameSet?
+    private var wasRead = false
 
     /// Creates the empty state before authentication.
     package init(_ names: HeaderNameSet) {
@@ -47,23 +47,23 @@ package final class IdentityHeaders {
     ///   - previous: The earlier state, if any.
     ///   - names: All header names that this authentication can set.
     ///   - lines: The headers that it did set.
-    package init(_ former: IdentityHeaders?, proving names: HeaderNameSet, _ lines: IdentityHeaderLines) {
-        self.names = former?.names.union(names) ?? names
+    package init(_ previous: IdentityHeaders?, adding names: HeaderNameSet, _ lines: IdentityHeaderLines) {
+        self.names = previous?.names.union(names) ?? names
         self.lines = lines
     }
 
     /// Whether any value of a header satisfies `predicate`; nil if it is not an identity header.
-    func contains(_ name: UnsafeRawBufferPointer, where isWanted: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
-        if self.awaited?.contains(name) == true { self.isAsked = true }
+    func contains(_ name: UnsafeRawBufferPointer, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
+        if self.watchedNames?.contains(name) == true { self.wasRead = true }
         guard self.names.contains(name) else { return nil }
-        return self.lines.values.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(isWanted) }
+        return self.lines.values.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(predicate) }
     }
 
     /// Runs `body` and returns whether it read any of the named headers, which authentication has yet to set.
-    func isAsked(for names: HeaderNameSet, by look: () -> Void) -> Bool {
-        (self.awaited, self.isAsked) = (names, false)
-        look()
-        self.awaited = nil
-        return self.isAsked
+    func isRead(for names: HeaderNameSet, by body: () -> Void) -> Bool {
+        (self.watchedNames, self.wasRead) = (names, false)
+        body()
+        self.watchedNames = nil
+        return self.wasRead
     }
 }

@@ -47,7 +47,7 @@ package struct QueryPairs {
     }
 
     /// Returns the query without the parameters whose decoded names are in `dropped`.
-    package func text(without dropped: Set<[UInt8]>) -> [UInt8] {
+    package func queryString(without dropped: Set<[UInt8]>) -> [UInt8] {
         var (pairs, text): (Self, [UInt8]) = (self, [])
         while let pair = pairs.next() {
             if QueryEncoding.withDecoded(pair.name, { dropped.contains(Array($0)) }) { continue }
@@ -80,7 +80,7 @@ enum QueryEncoding {
                 if byte == UInt8(ascii: "+") {
                     byte = UInt8(ascii: " ")
                 } else if byte == UInt8(ascii: "%"), position + 2 <= text.count,
-                    let high = FormScanner.digit(text[position]), let low = FormScanner.digit(text[position + 1])
+                    let high = FormScanner.hexValue(text[position]), let low = FormScanner.hexValue(text[position + 1])
                 {
                     position += 2
                     byte = high << 4 | low

@@ -25,36 +25,36 @@ package struct RequestHeaderLookup: Sendable {
     }
 
     /// Whether any value of the header satisfies `predicate`.
-    func contains(in request: RequestView, where isWanted: (UnsafeRawBufferPointer) -> Bool) -> Bool {
-        if let proven = request.proven,
-            let isFound = self.name.withUnsafeBytes({ proven.contains($0, where: isWanted) })
+    func contains(in request: RequestView, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool {
+        if let proven = request.identityHeaders,
+            let isFound = self.name.withUnsafeBytes({ proven.contains($0, where: predicate) })
         {
             return isFound
         }
-        if request.client.believes(self.known) {
-            var isThere = false
+        if request.client.trusts(self.known) {
+            var isPresent = false
             let (parser, bytes) = (request.parser, request.bytes)
-            var next = self.name.withUnsafeBytes { parser.firstField(named: $0, in: bytes) }
+            var next = self.name.withUnsafeBytes { parser.firstHeaderIndex(named: $0, in: bytes) }
             while let index = next {
-                if isWanted(parser.field(index).value.slice(of: bytes)) { return true }
-                isThere = true
-                next = self.name.withUnsafeBytes { parser.firstField(named: $0, in: bytes, from: index + 1) }
+                if predicate(parser.header(index).value.slice(of: bytes)) { return true }
+                isPresent = true
+                next = self.name.withUnsafeBytes { parser.firstHeaderIndex(named: $0, in: bytes, from: index + 1) }
             }
-            if isThere { return false }
+            if isPresent { return false }
         }
-        guard var told = self.told(of: request) else { return false }
-        return told.withUTF8 { isWanted(UnsafeRawBufferPointer($0)) }
+        guard var generated = self.generatedValue(of: request) else { return false }
+        return generated.withUTF8 { predicate(UnsafeRawBufferPointer($0)) }
     }
 
     /// The value that the proxy generates for this header, if any.
-    private func told(of request: RequestView) -> String? {
+    private func generatedValue(of request: RequestView) -> String? {
         switch self.known {
-        case .xForwardedFor, .xRealIP: return request.client.text
+        case .xForwardedFor, .xRealIP: return request.client.addressString
         case .xForwardedProto: return "\(request.client.scheme)"
         case .xForwardedHost:
-            let host = request.askedHost
+            let host = request.requestedHost
             return host.isEmpty ? nil : String(decoding: host, as: UTF8.self)
-        case .xForwardedPort: return request.askedPort
+        case .xForwardedPort: return request.requestedPort
         case .xForwardedClientCert:
             guard let certificate = request.identity?.certificate, !certificate.isEmpty else { return nil }
             return String(decoding: certificate, as: UTF8.self)

@@ -33,11 +33,11 @@ final class RequestAttributeIndex: Sendable {
     let pointers: JSONPointerTree
 
     /// Builds lookup tables for the registered attributes.
-    init(_ book: RequestAttributeRegistry) {
-        self.cookies = ByteStringTable(book.cookies)
-        self.parameters = ByteStringTable(book.parameters)
-        self.formFields = ByteStringTable(book.formFields)
-        self.pointers = JSONPointerTree(book.pointers)
+    init(_ registry: RequestAttributeRegistry) {
+        self.cookies = ByteStringTable(registry.cookies)
+        self.parameters = ByteStringTable(registry.parameters)
+        self.formFields = ByteStringTable(registry.formFields)
+        self.pointers = JSONPointerTree(registry.pointers)
     }
 
     /// Whether no route reads any attribute.

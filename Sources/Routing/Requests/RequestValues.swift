@@ -8,7 +8,7 @@ package enum RequestValues {
         parser: HeadParser,
         bytes: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer? {
-        parser.firstField(named: lowercase, in: bytes).map { parser.field($0).value.slice(of: bytes) }
+        parser.firstHeaderIndex(named: lowercase, in: bytes).map { parser.header($0).value.slice(of: bytes) }
     }
 
     /// The value of the first cookie of that name (RFC 6265 section 5.4), without quotes around it.
@@ -17,8 +17,8 @@ package enum RequestValues {
         parser: HeadParser,
         bytes: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer? {
-        for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
-            var pairs = CookiePairs(parser.field(index).value.slice(of: bytes))
+        for index in 0..<parser.headerCount where parser.header(index).known == .cookie {
+            var pairs = CookiePairs(parser.header(index).value.slice(of: bytes))
             while let pair = pairs.next() {
                 if pair.hasName(name) { return self.unquoted(pair.value) }
             }

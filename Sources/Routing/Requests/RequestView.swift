@@ -23,7 +23,7 @@ package struct RequestView {
     /// The configured maps, if any.
     package unowned(unsafe) let maps: MapEvaluator?
     /// The identity headers; nil if the listener has none.
-    package unowned(unsafe) let proven: IdentityHeaders?
+    package unowned(unsafe) let identityHeaders: IdentityHeaders?
 
     /// Creates a view of the last request that `parser` parsed.
     package init(
@@ -33,7 +33,7 @@ package struct RequestView {
         identity: (any ClientIdentity)? = nil,
         proxies: AddressSet? = nil,
         maps: MapEvaluator? = nil,
-        proven: IdentityHeaders? = nil
+        identityHeaders: IdentityHeaders? = nil
     ) {
         self.parser = parser
         self.bytes = bytes
@@ -41,22 +41,22 @@ package struct RequestView {
         self.identity = identity
         self.proxies = proxies
         self.maps = maps
-        self.proven = proven
+        self.identityHeaders = identityHeaders
     }
 
     /// The requested host and optional port.
     ///
     /// A trusted proxy may report one that differs from Host.
-    package var askedHost: UnsafeRawBufferPointer {
+    package var requestedHost: UnsafeRawBufferPointer {
         self.proxies.flatMap { ForwardedClientResolver.host(self.parser, in: self.bytes, trusted: $0) }
             ?? self.parser.request.authority.slice(of: self.bytes)
     }
 
     /// The port that the client sent its request to.
-    package var askedPort: String {
+    package var requestedPort: String {
         let (head, client) = (self.parser.request, self.client)
-        if client.askedPort != 0 { return "\(client.askedPort)" }
-        if client.forwardedPort != 0 { return "\(client.forwardedPort)" }
+        if client.requestedPort != 0 { return "\(client.requestedPort)" }
+        if client.forwardedHostPort != 0 { return "\(client.forwardedHostPort)" }
         guard head.port.isEmpty else { return String(decoding: head.port.slice(of: self.bytes), as: UTF8.self) }
         return "\(client.schemePort)"
     }

@@ -10,12 +10,12 @@ package final class CompiledRouteGroup: Sendable {
     /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
     let actions: [RouteActions]
     /// The cookies, query parameters and body fields that the routes read.
-    let places: RequestAttributeIndex
+    let attributes: RequestAttributeIndex
     /// The first route's target, if that route is unconditional.
-    let targetOfAll: RouteTarget?
+    let catchAllTarget: RouteTarget?
     // See `Router`.
-    let changesAnswers: Bool
-    let looksAtPath: Bool
+    let modifiesResponses: Bool
+    let dependsOnPath: Bool
     /// The hosts of the routes that depend on the path; nil if such a route matches every host.
     private let pathDependentHosts: HostPatterns?
     let bodyLimit: Int
@@ -27,32 +27,32 @@ package final class CompiledRouteGroup: Sendable {
     /// - Throws: ``PageFault``, or ``RegularExpression/Failure`` for an unvalidated configuration.
     package init(_ routes: [Route], group: Int, limiters: LimiterFactory?, prepared: inout RouteSettingsCache) throws {
         var actions: [RouteActions] = []
-        var places = RequestAttributeRegistry()
+        var attributes = RequestAttributeRegistry()
         let compiled = try routes.indices.map { index in
-            let (route, place) = (routes[index].withoutOtherPaths, RouteLocation(group: group, index: index))
+            let (route, location) = (routes[index].strippingPathOverrideHeaders, RouteLocation(group: group, index: index))
             if let pool = route.plainPool {
-                return try CompiledRoute(route, at: place, target: .pool(pool), places: &places)
+                return try CompiledRoute(route, at: location, target: .pool(pool), attributes: &attributes)
             }
-            actions.append(RouteActions(route, at: place, limiters: limiters, prepared: try prepared.prepare(route)))
+            actions.append(RouteActions(route, at: location, limiters: limiters, prepared: try prepared.prepare(route)))
             let target = RouteTarget.actions(Int32(actions.count - 1), group: Int32(group))
-            return try CompiledRoute(route, at: place, target: target, places: &places)
+            return try CompiledRoute(route, at: location, target: target, attributes: &attributes)
         }
-        (self.routes, self.actions, self.places) = (routes, actions, RequestAttributeIndex(places))
-        self.changesAnswers =
-            actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.crossOrigin != nil }
+        (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributeIndex(attributes))
+        self.modifiesResponses =
+            actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.cors != nil }
         self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
-        let hostLists = routes.filter { $0.looksAtPath }.map(\.match.hosts)
+        let hostLists = routes.filter { $0.dependsOnPath }.map(\.match.hosts)
         var routesByPattern: [[Int]] = []
-        self.looksAtPath = !hostLists.isEmpty
+        self.dependsOnPath = !hostLists.isEmpty
         self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatterns(hostLists, routes: &routesByPattern)
-        let takesAll = routes.first?.match.isUnconditional == true && compiled.first?.sparesSecure == nil
-        self.targetOfAll = takesAll ? compiled.first?.target : nil
+        let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skippedWhenSecureIs == nil
+        self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
         self.table = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
     }
 
     /// Whether a route for this host depends on the path.
     func dependsOnPath(forHost host: UnsafeRawBufferPointer) -> Bool {
-        self.pathDependentHosts?.narrowest(for: host) != HostPatterns.every
+        self.pathDependentHosts?.narrowest(for: host) != HostPatterns.anyHost
     }
 
     /// The first route that matches a request with the normalized `path`.
@@ -61,7 +61,7 @@ package final class CompiledRouteGroup: Sendable {
     {
         guard !self.routes.isEmpty else { return RouteMatchResult(target: .none) }
         let pattern = self.table.pattern(for: request.parser.request.host.slice(of: request.bytes))
-        let routed = RouteMatchContext(request, path: path, body: body, budget: budget, places: self.places)
+        let routed = RouteMatchContext(request, path: path, body: body, budget: budget, attributes: self.attributes)
         return self.table.find(routed, under: pattern)
     }
 }

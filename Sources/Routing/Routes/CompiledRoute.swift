@@ -22,8 +22,8 @@ final class CompiledRoute: @unchecked Sendable {
             case present(Bool)
         }
 
-        let place: Source
-        let test: ValueMatcher
+        let source: Source
+        let matcher: ValueMatcher
     }
 
     enum PathMatcher: Sendable {
@@ -35,11 +35,11 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     let target: RouteTarget
-    let place: RouteLocation
+    let location: RouteLocation
     /// Skips the route for TLS clients if true, and for plaintext clients if false.
     ///
     /// This prevents a redirect loop for clients that already use the target scheme.
-    let sparesSecure: Bool?
+    let skippedWhenSecureIs: Bool?
     /// The client address condition; nil matches every client.
     @Boxed private(set) var client: ClientCondition?
     let path: PathMatcher
@@ -52,48 +52,48 @@ final class CompiledRoute: @unchecked Sendable {
     /// The route matches only if that pool exists.
     @Boxed private(set) var pool: DynamicPoolSelector?
     /// The identity headers whose values are only known after the route is chosen.
-    let provenNames: HeaderNameSet
+    let identityHeaderNames: HeaderNameSet
     /// The body condition, if any.
     ///
     /// It is evaluated last.
     @Boxed private(set) var body: BodyCondition?
 
     /// Compiles a route and registers the request attributes that it reads.
-    init(_ route: Route, at place: RouteLocation, target: RouteTarget, places: inout RequestAttributeRegistry) throws {
+    init(_ route: Route, at location: RouteLocation, target: RouteTarget, attributes: inout RequestAttributeRegistry) throws {
         self.target = target
-        self.place = place
-        self.sparesSecure = route.schemeItLeadsTo.map { $0 == "https" }
-        self.body = try route.match.body.map { try BodyCondition($0, &places) }
+        self.location = location
+        self.skippedWhenSecureIs = route.schemeOnlyRedirect.map { $0 == "https" }
+        self.body = try route.match.body.map { try BodyCondition($0, &attributes) }
         self.client = route.match.client.map { ClientCondition($0) }
         self.path =
             switch route.match.path {
             case nil: .any
-            case .exact(let path): .exact(RequestPath.compared(path))
-            case .prefix(let prefix): .prefix(RequestPath.comparedPrefix(prefix))
+            case .exact(let path): .exact(RequestPath.normalized(path))
+            case .prefix(let prefix): .prefix(RequestPath.normalizedPrefix(prefix))
             case .regex(let pattern): .regex(try .shared(pattern))
             }
         self.methods = route.match.methods.map { Array($0.utf8) }
         self.values =
             try route.match.headers.map { try Self.condition(.header(RequestHeaderLookup($0.name)), $0.value) }
-            + route.match.cookies.map { try Self.condition(.cookie(places.cookie($0.name)), $0.value) }
+            + route.match.cookies.map { try Self.condition(.cookie(attributes.cookie($0.name)), $0.value) }
             + route.match.maps.compactMap { condition in
                 try CompiledTemplate("${map:\(condition.name)}", for: .text)
                     .map { try Self.condition(.map($0), condition.value) }
             }
         self.pool = if case .named(let text, let pools) = route.target { DynamicPoolSelector(text, pools: pools) } else { nil }
-        self.provenNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
-        self.query = try route.match.query.map { try QueryCondition($0, &places) }
+        self.identityHeaderNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
+        self.query = try route.match.query.map { try QueryCondition($0, &attributes) }
     }
 
-    private static func condition(_ place: ValueCondition.Source, _ value: Route.Value) throws -> ValueCondition {
-        let test: ValueCondition.ValueMatcher =
+    private static func condition(_ location: ValueCondition.Source, _ value: Route.Value) throws -> ValueCondition {
+        let matcher: ValueCondition.ValueMatcher =
             switch value {
             case .exact(let text): .exact(Array(text.utf8))
             case .prefix(let text): .prefix(Array(text.utf8))
             case .regex(let pattern): .regex(try .shared(pattern))
             case .present(let wanted): .present(wanted)
             }
-        return ValueCondition(place: place, test: test)
+        return ValueCondition(source: location, matcher: matcher)
     }
 
     /// Whether all conditions except host and body match.
@@ -103,11 +103,11 @@ final class CompiledRoute: @unchecked Sendable {
 
     /// Checks the body condition after all others have matched; nil if it fails.
     func find(_ request: RouteMatchContext) -> RouteMatchResult? {
-        guard let condition = self.body else { return RouteMatchResult(target: self.target, place: self.place) }
-        switch condition.verdict(request) {
-        case .matches: return RouteMatchResult(target: self.target, place: self.place)
+        guard let condition = self.body else { return RouteMatchResult(target: self.target, location: self.location) }
+        switch condition.evaluate(request) {
+        case .matches: return RouteMatchResult(target: self.target, location: self.location)
         case .fails: return nil
-        case .unknown: return RouteMatchResult(target: .body)
+        case .needsBody: return RouteMatchResult(target: .needsBody)
         }
     }
 
@@ -119,13 +119,13 @@ final class CompiledRoute: @unchecked Sendable {
             guard self.methods.contains(where: { $0.isEqual(to: method) }) else { return false }
         }
         return self.values.allSatisfy { $0.matches(request) } && self.query.allSatisfy { $0.matches(request) }
-            && self.mayNamePool(for: request.view)
+            && self.canResolvePool(for: request.view)
     }
 
     /// Whether the templated pool name resolves now, or might after authentication.
-    private func mayNamePool(for request: RequestView) -> Bool {
+    private func canResolvePool(for request: RequestView) -> Bool {
         guard let pool = self.pool, pool.index(for: request) == nil else { return true }
-        return request.proven?.isAsked(for: self.provenNames) { _ = pool.index(for: request) } == true
+        return request.identityHeaders?.isRead(for: self.identityHeaderNames) { _ = pool.index(for: request) } == true
     }
 
     private func matchesPath(_ request: RouteMatchContext) -> Bool {
@@ -136,7 +136,7 @@ final class CompiledRoute: @unchecked Sendable {
         case .prefix(let prefix):
             prefix.isPrefix(of: path) && (path.count == prefix.count || path[prefix.count] == UInt8(ascii: "/"))
                 && !path.isEmpty
-        case .regex(let expression): expression.matches(path, inHeadOf: request)
+        case .regex(let regex): regex.matches(path, inHeadOf: request)
         }
     }
 }
@@ -146,17 +146,17 @@ extension CompiledRoute.ValueCondition {
     ///
     /// A repeated header matches if any occurrence does.
     func matches(_ request: RouteMatchContext) -> Bool {
-        switch self.place {
-        case .header(let field):
-            guard request.allowsLook(at: request.parser.fieldCount) else { return false }
+        switch self.source {
+        case .header(let header):
+            guard request.chargeBudget(comparisons: request.parser.headerCount) else { return false }
             var isPresent = false
-            let isMatch = field.contains(in: request.view) { value in
+            let isMatch = header.contains(in: request.view) { value in
                 isPresent = true
                 return self.matches(value, request)
             }
             return isMatch || (!isPresent && self.matches(nil, request))
-        case .cookie(let place):
-            return request.allowsLook(at: 1) && self.matches(request.reading.cookie(place, of: request), request)
+        case .cookie(let location):
+            return request.chargeBudget(comparisons: 1) && self.matches(request.attributeCache.cookie(location, of: request), request)
         case .map(let template):
             var text: [UInt8] = []
             template.write(TemplateValues(request: request.view), to: &text)
@@ -166,13 +166,13 @@ extension CompiledRoute.ValueCondition {
 
     private func matches(_ value: UnsafeRawBufferPointer?, _ request: RouteMatchContext) -> Bool {
         guard let value else {
-            if case .present(false) = self.test { return true }
+            if case .present(false) = self.matcher { return true }
             return false
         }
-        return switch self.test {
+        return switch self.matcher {
         case .exact(let wanted): wanted.isEqual(to: value)
         case .prefix(let prefix): prefix.isPrefix(of: value)
-        case .regex(let expression): expression.matches(value, inHeadOf: request)
+        case .regex(let regex): regex.matches(value, inHeadOf: request)
         case .present(let wanted): wanted
         }
     }
@@ -184,7 +184,7 @@ extension RegularExpression {
     /// If the budget is exceeded, flags the request for rejection.
     func matches(_ value: UnsafeRawBufferPointer, inHeadOf request: RouteMatchContext) -> Bool {
         guard let isMatch = self.matches(value, within: request.budget) else {
-            request.budget.leavesHeadUnclear = true
+            request.budget.isHeadMatchAborted = true
             return false
         }
         return isMatch

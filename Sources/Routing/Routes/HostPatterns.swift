@@ -6,7 +6,7 @@ import ApusConfiguration
 /// routes, each pattern holds only its own and links to the next wider pattern.
 struct HostPatterns: Sendable {
     /// The pattern of routes without a host condition.
-    static let every = 0
+    static let anyHost = 0
     /// The maximum length of a pattern's name, in bytes.
     private static let nameMax = 253
 
@@ -26,7 +26,7 @@ struct HostPatterns: Sendable {
         routes = [[]]
         var patterns: [Route.Host: Int] = [:]
         for (index, hosts) in hosts.enumerated() {
-            if hosts.isEmpty { routes[Self.every].append(index) }
+            if hosts.isEmpty { routes[Self.anyHost].append(index) }
             for host in hosts {
                 if let pattern = patterns[host] {
                     if routes[pattern].last != index { routes[pattern].append(index) }
@@ -40,7 +40,7 @@ struct HostPatterns: Sendable {
         var exact: [[UInt8]: Int] = [:]
         var wildcards: [[UInt8]: Int] = [:]
         for (host, pattern) in patterns {
-            wider[pattern] = Self.wildcard(above: host, patterns) ?? (routes[Self.every].isEmpty ? nil : Self.every)
+            wider[pattern] = Self.wildcard(above: host, patterns) ?? (routes[Self.anyHost].isEmpty ? nil : Self.anyHost)
             switch host {
             case .exact(let name): exact[Array(name.utf8)] = pattern
             case .wildcard(let suffix): wildcards[Array(suffix.utf8)] = pattern
@@ -76,21 +76,21 @@ struct HostPatterns: Sendable {
 
     /// The most specific pattern for a host: exact, then wildcard, then `anyHost`.
     func narrowest(for host: UnsafeRawBufferPointer) -> Int {
-        if host.isEmpty || self.exact.isEmpty && self.wildcards.isEmpty { return Self.every }
+        if host.isEmpty || self.exact.isEmpty && self.wildcards.isEmpty { return Self.anyHost }
         return withUnsafeTemporaryAllocation(byteCount: host.count, alignment: 1) { name in
             for (index, byte) in host.enumerated() { name[index] = byte.lowercase }
             // Strip the trailing dot of a fully qualified name.
             let end = host.count > 1 && name[host.count - 1] == UInt8(ascii: ".") ? host.count - 1 : host.count
             let lower = UnsafeRawBufferPointer(rebasing: name[..<end])
             if let pattern = self.exact.value(of: lower) { return pattern }
-            guard !self.wildcards.isEmpty else { return Self.every }
+            guard !self.wildcards.isEmpty else { return Self.anyHost }
             // Patterns are never longer (RFC 1035 section 2.3.4), but backends may match the suffix of an overlong
             // host.
             for index in max(1, end - Self.nameMax - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".") {
                 let suffix = UnsafeRawBufferPointer(rebasing: lower[(index + 1)...])
                 if let pattern = self.wildcards.value(of: suffix) { return pattern }
             }
-            return Self.every
+            return Self.anyHost
         }
     }
 }

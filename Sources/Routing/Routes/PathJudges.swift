@@ -5,25 +5,25 @@ package import ApusConfiguration
 
 extension Listener {
     /// Whether any of the listener's own limits is keyed by path.
-    package var countsPaths: Bool {
-        self.rateLimit?.key?.looksAtPath == true || self.clientLimit?.key.looksAtPath == true
+    package var hasPathKeyedLimit: Bool {
+        self.rateLimit?.key?.dependsOnPath == true || self.clientLimit?.key.dependsOnPath == true
     }
 }
 
 extension Route {
     /// Whether the route reads or rewrites the path.
-    var looksAtPath: Bool {
+    var dependsOnPath: Bool {
         if case .redirect(let redirect) = self.target, redirect.path != nil { return true }
         // A map may have looked up the path.
         if case .named = self.target { return true }
         return self.match.path != nil || self.files != nil || self.rewrite.path != nil || !self.match.maps.isEmpty
-            || self.isGuarded || self.countsPaths || self.hasMapsForBackend
+            || self.requiresAuth || self.hasPathKeyedLimit || self.forwardsMapValues
     }
 
     /// Whether a forward auth service or a limit makes decisions based on the whole path.
-    var hasPathJudge: Bool {
-        if case .service = self.authentication { return true }
-        return self.countsPaths
+    var hasExternalPathCheck: Bool {
+        if case .forwardAuth = self.authentication { return true }
+        return self.hasPathKeyedLimit
     }
 
     /// With forward auth, a copy of the route that strips X-Original-URL and X-Rewrite-URL, so the backend sees only
@@ -31,8 +31,8 @@ extension Route {
     ///
     /// Some frameworks read the path from these IIS headers even if a client sent them, and many treat `_` and `.` as
     /// `-`.
-    var withoutOtherPaths: Self {
-        guard case .service = self.authentication else { return self }
+    var strippingPathOverrideHeaders: Self {
+        guard case .forwardAuth = self.authentication else { return self }
         var route = self
         for name in ["original", "rewrite"] {
             route.requestHeaders.remove += "-_.".flatMap { first in "-_.".map { "x\(first)\(name)\($0)url" } }
@@ -40,28 +40,28 @@ extension Route {
         return route
     }
 
-    private var isGuarded: Bool {
+    private var requiresAuth: Bool {
         switch self.authentication {
-        case .password, .token, .service, .openID: true
+        case .basicAuth, .token, .forwardAuth, .oidc: true
         case .open, nil: false
         }
     }
 
-    private var countsPaths: Bool {
-        self.rateLimit?.key?.looksAtPath == true || self.clientLimit?.key.looksAtPath == true
+    private var hasPathKeyedLimit: Bool {
+        self.rateLimit?.key?.dependsOnPath == true || self.clientLimit?.key.dependsOnPath == true
     }
 
     /// Whether map values are used in the request sent to the backend.
-    private var hasMapsForBackend: Bool {
-        let fields = (self.requestHeaders.set + self.requestHeaders.add).map(\.value)
-        let texts = fields + [self.rewrite.host].compactMap(\.self) + (self.rewrite.query?.texts ?? [])
+    private var forwardsMapValues: Bool {
+        let headers = (self.requestHeaders.set + self.requestHeaders.add).map(\.value)
+        let texts = headers + [self.rewrite.host].compactMap(\.self) + (self.rewrite.query?.templates ?? [])
         return texts.contains { !Template($0).maps.isEmpty }
     }
 }
 
 extension Pool.HashKey {
     /// Whether the key contains the path, or a map that may depend on it.
-    fileprivate var looksAtPath: Bool {
+    fileprivate var dependsOnPath: Bool {
         switch self {
         case .path: return true
         case .clientIP, .header, .cookie: return false

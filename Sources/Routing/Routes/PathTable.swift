@@ -19,14 +19,14 @@ struct PathTable: Sendable {
     }
 
     /// With up to this many routes, a linear scan is faster than hashing.
-    private static let walkedMax = 8
+    private static let linearScanMax = 8
     /// The maximum number of path segments to index.
     ///
     /// Routes with deeper prefixes are tried sequentially.
     private static let depthLimit = 64
 
     /// The list of routes that are tried for every path.
-    let always: Int
+    let unindexedList: Int
     /// The path index; nil if all routes are in `unindexedList`.
     let paths: Paths?
     /// The maximum number of lists that one path can select.
@@ -34,30 +34,30 @@ struct PathTable: Sendable {
 
     /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.
     init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout RouteIndexLists) {
-        guard indices.count > Self.walkedMax else {
-            self.always = lists.add(indices)
+        guard indices.count > Self.linearScanMax else {
+            self.unindexedList = lists.add(indices)
             self.paths = nil
             return
         }
-        var always: [Int] = []
+        var unindexedList: [Int] = []
         var exact: [[UInt8]: [Int]] = [:]
         var prefixes: [[UInt8]: [Int]] = [:]
         var depthMax = -1
         for index in indices {
             switch routes[index].path {
-            case .any, .regex: always.append(index)
+            case .any, .regex: unindexedList.append(index)
             case .exact(let path): exact[path, default: []].append(index)
             case .prefix(let prefix):
                 let depth = prefix.count { $0 == UInt8(ascii: "/") }
                 guard depth <= Self.depthLimit else {
-                    always.append(index)
+                    unindexedList.append(index)
                     continue
                 }
                 prefixes[prefix, default: []].append(index)
                 depthMax = max(depthMax, depth)
             }
         }
-        self.always = lists.add(always)
+        self.unindexedList = lists.add(unindexedList)
         self.paths = Paths(
             exact: ByteStringTable(exact.mapValues { lists.add($0) }),
             prefixes: ByteStringTable(prefixes.mapValues { lists.add($0) }),

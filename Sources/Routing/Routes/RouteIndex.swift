@@ -43,7 +43,7 @@ struct RouteIndex: Sendable {
             self.addLists(for: request.path, under: pattern, to: &walk)
             while let index = walk.next(of: self.lists) {
                 let route = self.routes[index]
-                guard route.sparesSecure != request.client.isSecure, route.matches(request) else { continue }
+                guard route.skippedWhenSecureIs != request.client.isSecure, route.matches(request) else { continue }
                 if let found = route.find(request) { return found }
             }
             return RouteMatchResult(target: .none)
@@ -56,7 +56,7 @@ struct RouteIndex: Sendable {
     private func addLists(for path: UnsafeRawBufferPointer, under pattern: Int, to walk: inout RouteIndexLists.MergeIterator) {
         var (hasExact, depthMax) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in
-            walk.add(self.tables[pattern].always, of: self.lists)
+            walk.add(self.tables[pattern].unindexedList, of: self.lists)
             guard let paths = self.tables[pattern].paths else { return }
             hasExact = hasExact || !paths.exact.isEmpty
             depthMax = max(depthMax, paths.depthMax)

@@ -24,14 +24,14 @@ struct RouteIndexLists: Sendable {
         }
 
         /// One cursor per list; only the first ``count`` are initialized.
-        private let rests: UnsafeMutableBufferPointer<Cursor>
+        private let cursors: UnsafeMutableBufferPointer<Cursor>
         private var count = 0
         private var last = -1
 
         /// Creates an empty iterator.
         ///
         /// `memory` must have room for every list that will be added.
-        init(in memory: UnsafeMutableBufferPointer<Cursor>) { self.rests = memory }
+        init(in memory: UnsafeMutableBufferPointer<Cursor>) { self.cursors = memory }
 
         /// Adds a list.
         ///
@@ -39,7 +39,7 @@ struct RouteIndexLists: Sendable {
         mutating func add(_ list: Int, of lists: RouteIndexLists) {
             let range = lists.ranges[list]
             guard !range.isEmpty else { return }
-            self.rests.initializeElement(at: self.count, to: Cursor(start: range.lowerBound, end: range.upperBound))
+            self.cursors.initializeElement(at: self.count, to: Cursor(start: range.lowerBound, end: range.upperBound))
             self.count += 1
         }
 
@@ -47,10 +47,10 @@ struct RouteIndexLists: Sendable {
         mutating func next(of lists: RouteIndexLists) -> Int? {
             var next = Int.max
             for list in 0..<self.count {
-                var start = self.rests[list].start
-                let end = self.rests[list].end
+                var start = self.cursors[list].start
+                let end = self.cursors[list].end
                 while start < end, lists.indices[start] <= self.last { start += 1 }
-                self.rests[list].start = start
+                self.cursors[list].start = start
                 if start < end { next = min(next, lists.indices[start]) }
             }
             guard next < Int.max else { return nil }

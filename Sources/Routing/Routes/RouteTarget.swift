@@ -10,11 +10,11 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
     /// The route has actions, identified by the index of its ``RouteActions`` in its group.
     case actions(Int32, group: Int32 = 0)
     /// Whether a route matches depends on the body, which has to be read first.
-    case body
+    case needsBody
     /// The path has segments `.` or `..` that have to be resolved first.
-    case unresolved
+    case hasDotSegments
     /// No route can be chosen, because the path is ambiguous or matching exceeded its budget.
-    case unclear
+    case ambiguous
 }
 
 /// Identifies a route within a listener.
@@ -29,12 +29,12 @@ package struct RouteLocation: BitwiseCopyable {
 package struct RouteMatchResult: BitwiseCopyable {
     package var target: RouteTarget
     /// The matched route; valid only if `isMatch`.
-    package var place = RouteLocation(group: 0, index: 0)
+    package var location = RouteLocation(group: 0, index: 0)
 
     package var isMatch: Bool {
         switch self.target {
         case .pool, .actions: true
-        case .none, .body, .unresolved, .unclear: false
+        case .none, .needsBody, .hasDotSegments, .ambiguous: false
         }
     }
 }

@@ -10,7 +10,7 @@ struct RouteMatchContext {
     let body: RequestBodyView
     /// The request's remaining matching budget.
     let budget: MatchBudget
-    private let ownReading: RequestAttributeCache?
+    private let cacheStorage: RequestAttributeCache?
 
     /// Creates a context.
     ///
@@ -20,13 +20,13 @@ struct RouteMatchContext {
         path: UnsafeRawBufferPointer,
         body: RequestBodyView,
         budget: MatchBudget,
-        places: RequestAttributeIndex
+        attributes: RequestAttributeIndex
     ) {
         self.view = view
         self.path = path
         self.body = body
         self.budget = budget
-        self.ownReading = places.isEmpty ? nil : RequestAttributeCache(places)
+        self.cacheStorage = attributes.isEmpty ? nil : RequestAttributeCache(attributes)
     }
 
     var parser: HeadParser { self.view.parser }
@@ -36,17 +36,17 @@ struct RouteMatchContext {
     /// The parsed attribute values.
     ///
     /// Only conditions that registered an attribute may access this.
-    var reading: RequestAttributeCache {
-        guard let reading = self.ownReading else { preconditionFailure("request attribute was not registered") }
-        return reading
+    var attributeCache: RequestAttributeCache {
+        guard let attributeCache = self.cacheStorage else { preconditionFailure("request attribute was not registered") }
+        return attributeCache
     }
 
     /// Charges comparisons of head values to the budget.
     ///
     /// If it is exhausted, flags the request for rejection and returns false.
-    func allowsLook(at count: Int) -> Bool {
+    func chargeBudget(comparisons count: Int) -> Bool {
         if self.budget.allows(steps: count) { return true }
-        self.budget.leavesHeadUnclear = true
+        self.budget.isHeadMatchAborted = true
         return false
     }
 }

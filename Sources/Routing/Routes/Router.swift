@@ -4,7 +4,7 @@ import HTTPWire
 /// A listener's routes, compiled into tables: first match wins.
 package final class Router: Sendable {
     /// The target for all requests, if the first route is unconditional.
-    private let onlyTarget: RouteTarget?
+    private let catchAllTarget: RouteTarget?
     /// The route groups.
     ///
     /// The first holds the routes from the configuration file.
@@ -12,27 +12,27 @@ package final class Router: Sendable {
     /// The ordered group indices of each bucket (see `RouteGroup`); empty without added routes.
     private let buckets: [[Int]]
     /// Whether any route changes response headers.
-    package let changesAnswers: Bool
+    package let modifiesResponses: Bool
     /// Whether any decision depends on the path, in which case dot segments are resolved first.
-    package let looksAtPath: Bool
+    package let dependsOnPath: Bool
     /// Whether a listener limit is keyed by path.
-    private let countsPaths: Bool
+    private let hasPathKeyedLimit: Bool
     /// The maximum number of body bytes that any route reads.
     package let bodyLimit: Int
 
-    package init(groups: [CompiledRouteGroup], buckets: [[Int]] = [], countsPaths: Bool) {
-        (self.groups, self.buckets, self.countsPaths) = (groups, buckets, countsPaths)
-        self.changesAnswers = groups.contains { $0.changesAnswers }
+    package init(groups: [CompiledRouteGroup], buckets: [[Int]] = [], hasPathKeyedLimit: Bool) {
+        (self.groups, self.buckets, self.hasPathKeyedLimit) = (groups, buckets, hasPathKeyedLimit)
+        self.modifiesResponses = groups.contains { $0.modifiesResponses }
         self.bodyLimit = groups.map(\.bodyLimit).max() ?? 0
-        self.looksAtPath = countsPaths || groups.contains { $0.looksAtPath }
-        self.onlyTarget = self.looksAtPath ? nil : groups[0].targetOfAll
+        self.dependsOnPath = hasPathKeyedLimit || groups.contains { $0.dependsOnPath }
+        self.catchAllTarget = self.dependsOnPath ? nil : groups[0].catchAllTarget
     }
 
     /// Compiles routes without client limits or listener response settings.
-    package convenience init(_ routes: [Route], countsPaths: Bool = false) throws {
-        var prepared = RouteSettingsCache(answers: .defaults, shelf: ErrorPageCache())
+    package convenience init(_ routes: [Route], hasPathKeyedLimit: Bool = false) throws {
+        var prepared = RouteSettingsCache(responses: .defaults, pageCache: ErrorPageCache())
         let group = try CompiledRouteGroup(routes, group: 0, limiters: nil, prepared: &prepared)
-        self.init(groups: [group], countsPaths: countsPaths)
+        self.init(groups: [group], hasPathKeyedLimit: hasPathKeyedLimit)
     }
 
     /// Resolves a ``RouteTarget/actions(_:group:)`` target.
@@ -62,9 +62,9 @@ package final class Router: Sendable {
         budget: MatchBudget,
         skipsHost: Bool = false
     ) -> RouteMatchResult {
-        if let target = self.onlyTarget { return RouteMatchResult(target: target) }
-        let path = skipsHost ? RequestPath.behindHost(request.path) : request.path
-        return self.withComparedPath(path, of: request) { path in
+        if let target = self.catchAllTarget { return RouteMatchResult(target: target) }
+        let path = skipsHost ? RequestPath.strippingAuthority(request.path) : request.path
+        return self.withNormalizedPath(path, of: request) { path in
             var found = self.groups[0].find(request, path: path, body: body, budget: budget)
             func search(_ bucket: Int) {
                 for group in self.buckets[bucket] {
@@ -74,41 +74,41 @@ package final class Router: Sendable {
             }
             if !self.buckets.isEmpty, found.target == .none {
                 search(RouteGroup.bucket(ofHost: request.parser.request.host.slice(of: request.bytes)))
-                search(RouteGroup.widerBucket)
+                search(RouteGroup.wildcardBucket)
             }
-            return budget.leavesHeadUnclear ? RouteMatchResult(target: .unclear) : found
+            return budget.isHeadMatchAborted ? RouteMatchResult(target: .ambiguous) : found
         }
     }
 
     /// Whether a forward auth service or a limit uses the path of requests to this target.
-    package func hasPathJudge(_ target: RouteTarget) -> Bool {
-        if self.countsPaths { return true }
+    package func hasExternalPathCheck(_ target: RouteTarget) -> Bool {
+        if self.hasPathKeyedLimit { return true }
         guard case .actions(let index, let group) = target else { return false }
-        return self.actions(index, group: group).hasPathJudge
+        return self.actions(index, group: group).hasExternalPathCheck
     }
 
     /// Whether the request's path must be normalized; routes that tenants add for other hosts do not count.
     package func dependsOnPath(of request: RequestView) -> Bool {
-        if self.countsPaths || self.groups[0].looksAtPath { return true }
+        if self.hasPathKeyedLimit || self.groups[0].dependsOnPath { return true }
         guard !self.buckets.isEmpty else { return false }
         let host = request.parser.request.host.slice(of: request.bytes)
         func dependsOnPath(in bucket: Int) -> Bool {
             self.buckets[bucket].contains { self.groups[$0].dependsOnPath(forHost: host) }
         }
-        return dependsOnPath(in: RouteGroup.bucket(ofHost: host)) || dependsOnPath(in: RouteGroup.widerBucket)
+        return dependsOnPath(in: RouteGroup.bucket(ofHost: host)) || dependsOnPath(in: RouteGroup.wildcardBucket)
     }
 
     /// Calls `find` with the normalized path, unless the path is ambiguous or has dot segments.
-    private func withComparedPath(
+    private func withNormalizedPath(
         _ path: UnsafeRawBufferPointer,
         of request: RequestView,
         _ find: (UnsafeRawBufferPointer) -> RouteMatchResult
     ) -> RouteMatchResult {
-        guard self.looksAtPath, !RequestPath.isPlain(path), self.dependsOnPath(of: request) else { return find(path) }
-        if DotSegments.occur(in: path) { return RouteMatchResult(target: .unresolved) }
-        return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { compared in
-            guard let length = RequestPath.write(path, into: compared) else { return RouteMatchResult(target: .unclear) }
-            return find(UnsafeRawBufferPointer(rebasing: compared[..<length]))
+        guard self.dependsOnPath, !RequestPath.isNormalized(path), self.dependsOnPath(of: request) else { return find(path) }
+        if DotSegments.occur(in: path) { return RouteMatchResult(target: .hasDotSegments) }
+        return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { normalized in
+            guard let length = RequestPath.write(path, into: normalized) else { return RouteMatchResult(target: .ambiguous) }
+            return find(UnsafeRawBufferPointer(rebasing: normalized[..<length]))
         }
     }
 }

@@ -7,7 +7,7 @@ package import HTTPWire
 /// The first match wins.
 package struct TCPRouter: Sendable {
     /// Whether any route depends on the ClientHello; see ``needsHello(of:)``.
-    package let looksAtHello: Bool
+    package let inspectsClientHello: Bool
     /// Indices of all pools that routes lead to.
     var pools: [Int] { self.routes.map(\.pool) }
     private let routes: [StreamRoute]
@@ -25,14 +25,14 @@ package struct TCPRouter: Sendable {
         self.lists = lists
         self.routes = routes
         self.clients = routes.map { $0.client.map { ClientCondition($0) } }
-        self.looksAtHello = routes.prefix { !$0.isUnconditional }.contains { $0.looksAtHello }
+        self.inspectsClientHello = routes.prefix { !$0.isUnconditional }.contains { $0.needsClientHello }
     }
 
     /// Whether routing this client requires waiting for its ClientHello.
     package func needsHello(of client: IPAddress?) -> Bool {
-        guard self.looksAtHello else { return false }
+        guard self.inspectsClientHello else { return false }
         let first = self.routes.indices.first { self.clients[$0]?.matches(client) != false }
-        return first.map { self.routes[$0].looksAtHello } ?? false
+        return first.map { self.routes[$0].needsClientHello } ?? false
     }
 
     /// The index of the pool for a client with this ClientHello; nil when no route matches.

@@ -6,58 +6,58 @@ import HTTPWire
 /// forwarded in their raw form.
 struct NormalizedText {
     private(set) var bytes: [UInt8] = []
-    private var sent: [UInt8] = []
+    private var raw: [UInt8] = []
     /// Each byte's end offset in `raw`; nil if the two forms are identical.
-    private var ends: [Int]? = []
+    private var rawEndOffsets: [Int]? = []
     /// The ranges of plain text, such as header values, that must be escaped before use in a URI.
-    private var texts: [Range<Int>] = []
+    private var plainTextRanges: [Range<Int>] = []
 
     init() {}
 
     init(path: UnsafeRawBufferPointer) {
-        if RequestPath.isPlain(path) {
+        if RequestPath.isNormalized(path) {
             self.bytes = Array(path)
-            self.ends = nil
+            self.rawEndOffsets = nil
         } else {
-            self.append(path: path, comparedAs: nil)
+            self.append(path: path, normalizedAs: nil)
         }
     }
 
     /// Appends a request path.
     ///
     /// `known` is its normalized form, if already computed.
-    mutating func append(path: UnsafeRawBufferPointer, comparedAs known: UnsafeRawBufferPointer?) {
-        let (compared, ends) = RequestPath.comparedWithEnds(path)
+    mutating func append(path: UnsafeRawBufferPointer, normalizedAs known: UnsafeRawBufferPointer?) {
+        let (normalized, rawEndOffsets) = RequestPath.normalizedWithOffsets(path)
         // The forms differ if dot segments were resolved earlier.
-        if let known, !known.elementsEqual(compared) { return self.append(text: known) }
-        self.ends?.append(contentsOf: ends.map { $0 + self.sent.count })
-        self.bytes += compared
-        self.sent += path
+        if let known, !known.elementsEqual(normalized) { return self.append(text: known) }
+        self.rawEndOffsets?.append(contentsOf: rawEndOffsets.map { $0 + self.raw.count })
+        self.bytes += normalized
+        self.raw += path
     }
 
     /// Appends bytes whose raw and normalized forms are identical.
     mutating func append(_ part: some Collection<UInt8>) {
-        self.ends?.append(contentsOf: (0..<part.count).map { self.sent.count + $0 + 1 })
+        self.rawEndOffsets?.append(contentsOf: (0..<part.count).map { self.raw.count + $0 + 1 })
         self.bytes += part
-        self.sent += part
+        self.raw += part
     }
 
     /// Appends plain text that is not URI-encoded.
     mutating func append(text: some Collection<UInt8>) {
-        self.texts.append(self.bytes.count..<(self.bytes.count + text.count))
+        self.plainTextRanges.append(self.bytes.count..<(self.bytes.count + text.count))
         self.append(text)
     }
 
     /// The raw form of a range; nil if it overlaps plain text.
-    fileprivate func sent(_ place: Range<Int>) -> ArraySlice<UInt8>? {
-        guard let ends = self.ends else { return self.bytes[place] }
-        guard !self.texts.contains(where: { $0.overlaps(place) }) else { return nil }
+    fileprivate func raw(_ range: Range<Int>) -> ArraySlice<UInt8>? {
+        guard let rawEndOffsets = self.rawEndOffsets else { return self.bytes[range] }
+        guard !self.plainTextRanges.contains(where: { $0.overlaps(range) }) else { return nil }
         // Trailing bytes removed by normalization, such as parameters, belong to the range that reaches the end.
         func end(_ count: Int) -> Int {
-            count == 0 ? 0 : count == ends.count ? self.sent.count : ends[count - 1]
+            count == 0 ? 0 : count == rawEndOffsets.count ? self.raw.count : rawEndOffsets[count - 1]
         }
-        let start = place.lowerBound == 0 ? 0 : ends[place.lowerBound - 1]
-        return self.sent[start..<max(start, end(place.upperBound))]
+        let start = range.lowerBound == 0 ? 0 : rawEndOffsets[range.lowerBound - 1]
+        return self.raw[start..<max(start, end(range.upperBound))]
     }
 }
 
@@ -66,11 +66,11 @@ struct NormalizedText {
 /// Group 0 is the whole match.
 struct RegexCaptures {
     private let text: NormalizedText
-    private let places: [Range<Int>]
+    private let ranges: [Range<Int>]
 
-    init(_ places: [Range<Int>], in text: NormalizedText) {
+    init(_ ranges: [Range<Int>], in text: NormalizedText) {
         self.text = text
-        self.places = places
+        self.ranges = ranges
     }
 
     /// Calls `body` with a capture in the form that `target` needs, or with nil if it is empty.
@@ -79,12 +79,12 @@ struct RegexCaptures {
         for target: EscapingContext,
         _ body: (UnsafeRawBufferPointer?, EscapingContext.Kind) -> Void
     ) {
-        guard index < self.places.count else { return body(nil, .text) }
-        let place = self.places[index]
-        if target.takesEscapes, let sent = self.text.sent(place) {
-            sent.withUnsafeBytes { body($0.isEmpty ? nil : $0, .path) }
+        guard index < self.ranges.count else { return body(nil, .text) }
+        let range = self.ranges[index]
+        if target.preservesPercentEncoding, let raw = self.text.raw(range) {
+            raw.withUnsafeBytes { body($0.isEmpty ? nil : $0, .path) }
         } else {
-            self.text.bytes[place].withUnsafeBytes { body($0.isEmpty ? nil : $0, .text) }
+            self.text.bytes[range].withUnsafeBytes { body($0.isEmpty ? nil : $0, .text) }
         }
     }
 }

@@ -9,14 +9,14 @@ package struct CompiledTemplate: Sendable {
     }
 
     private let parts: [Part]
-    private let place: EscapingContext
+    private let context: EscapingContext
     let needsRequestID: Bool
 
     /// Compiles a template for an escaping context; nil if it has no variables.
-    package init?(_ text: String, for place: EscapingContext) {
+    package init?(_ text: String, for context: EscapingContext) {
         let template = Template(text)
-        guard template.hasValues else { return nil }
-        self.place = place
+        guard template.hasVariables else { return nil }
+        self.context = context
         self.needsRequestID = template.parts.contains {
             if case .value(.requestID, _) = $0 { true } else { false }
         }
@@ -31,42 +31,42 @@ package struct CompiledTemplate: Sendable {
     }
 
     /// Whether the template uses regex capture groups.
-    var hasGroups: Bool {
+    var usesCaptures: Bool {
         self.parts.contains { if case .value(.group, _) = $0 { true } else { false } }
     }
 
     /// Appends the expanded template to `output`.
-    func write(_ values: TemplateValues, to output: inout [UInt8]) { self.write(values, for: self.place, to: &output) }
+    func write(_ values: TemplateValues, to output: inout [UInt8]) { self.write(values, for: self.context, to: &output) }
 
     /// Appends the expanded template, escaped for a different context.
-    func write(_ values: TemplateValues, for place: EscapingContext, to output: inout [UInt8]) {
+    func write(_ values: TemplateValues, for context: EscapingContext, to output: inout [UInt8]) {
         for part in self.parts {
             switch part {
-            case .text(let text): place.write(configured: text, to: &output)
+            case .text(let text): context.write(configured: text, to: &output)
             case .value(.map(let name), let fallback):
-                if values.request.maps?.write(name, values, for: place, to: &output) != true {
-                    place.write(configured: fallback, to: &output)
+                if values.request.maps?.write(name, values, for: context, to: &output) != true {
+                    context.write(configured: fallback, to: &output)
                 }
             case .value(let value, let fallback):
-                values.with(value, for: place) { bytes, kind in
+                values.with(value, for: context) { bytes, kind in
                     if let bytes {
-                        place.write(bytes, kind, to: &output)
+                        context.write(bytes, kind, to: &output)
                     } else {
-                        place.write(configured: fallback, to: &output)
+                        context.write(configured: fallback, to: &output)
                     }
                 }
             }
         }
     }
 
-    package func text(_ values: TemplateValues) -> String {
+    package func render(_ values: TemplateValues) -> String {
         var output: [UInt8] = []
         self.write(values, to: &output)
         return String(decoding: output, as: UTF8.self)
     }
 
     /// Expands the template as regex input, like ``write(_:to:)`` without escaping.
-    func compared(_ values: TemplateValues) -> NormalizedText {
+    func normalized(_ values: TemplateValues) -> NormalizedText {
         var text = NormalizedText()
         for part in self.parts {
             switch part {
@@ -75,7 +75,7 @@ package struct CompiledTemplate: Sendable {
                 values.with(value) { bytes, kind in
                     guard let bytes else { return text.append(fallback) }
                     switch kind {
-                    case .path: text.append(path: values.request.path, comparedAs: bytes)
+                    case .path: text.append(path: values.request.path, normalizedAs: bytes)
                     case .query, .word: text.append(bytes)
                     case .text, .reference: text.append(text: bytes)
                     }
@@ -86,9 +86,9 @@ package struct CompiledTemplate: Sendable {
     }
 
     /// Hashes the expansion, with captures and the request ID left empty; nil if the expansion is empty.
-    func key(_ request: RequestView, comparesPath: Bool = false) -> UInt64? {
+    func key(_ request: RequestView, normalizesPath: Bool = false) -> UInt64? {
         var text: [UInt8] = []
-        self.write(TemplateValues(request: request, comparesPath: comparesPath), to: &text)
+        self.write(TemplateValues(request: request, normalizesPath: normalizesPath), to: &text)
         return text.isEmpty ? nil : text.withUnsafeBytes { XXH64.hash($0) }
     }
 }

@@ -5,13 +5,13 @@ package import HTTPWire
 package final class RouteTemplates: Sendable {
     package struct Expansion {
         /// Whether the request must be rejected because the expanded host or path is invalid.
-        package var isRefused = false
+        package var isRejected = false
         /// The expanded request changes, which replace the route's static ones.
         package var requestChanges: RequestChanges?
         /// The expanded response header edits, which replace the route's static ones.
         package var responseChanges: HeaderEdits?
         /// The response, if the route generates one itself.
-        package var answer: RouteResponse?
+        package var response: RouteResponse?
         /// The request ID, if any template uses it.
         package var requestID: String?
 
@@ -20,44 +20,44 @@ package final class RouteTemplates: Sendable {
 
     /// The configured route, which supplies the settings without variables.
     private let route: Route
-    private let requestFields: HeaderTemplates?
-    private let responseFields: HeaderTemplates?
+    private let requestHeaders: HeaderTemplates?
+    private let responseHeaders: HeaderTemplates?
     private let host: CompiledTemplate?
     private let path: CompiledTemplate?
     private let query: QueryRewrite?
     private let body: CompiledTemplate?
     private let headers: [CompiledTemplate?]
     /// Whether any template uses a capture group of the path regex.
-    let hasGroups: Bool
+    let usesCaptures: Bool
     /// The path regex, if a template needs its captures.
-    private let expression: RegularExpression?
+    private let regex: RegularExpression?
     package let needsRequestID: Bool
 
     /// Compiles a route's templates; nil if it has no variables and no query rewrite.
     init?(_ route: Route) {
         self.route = route
-        self.requestFields = HeaderTemplates(route.requestHeaders)
-        self.responseFields = HeaderTemplates(route.responseHeaders)
+        self.requestHeaders = HeaderTemplates(route.requestHeaders)
+        self.responseHeaders = HeaderTemplates(route.responseHeaders)
         var (host, path, query) = (route.rewrite.host, route.rewrite.path, route.rewrite.query)
-        var answer: Route.DirectResponse?
+        var response: Route.DirectResponse?
         switch route.target {
         case .pool, .split, .named: break
         case .redirect(let redirect): (host, path, query) = (redirect.host, redirect.path, redirect.query)
-        case .respond(let fixed): answer = fixed
+        case .respond(let fixed): response = fixed
         }
         let isRedirect = if case .redirect = route.target { true } else { false }
         self.host = host.flatMap { CompiledTemplate($0, for: .host) }
         self.path = path.flatMap { CompiledTemplate($0.text, for: isRedirect ? .uri : .path) }
         self.query = query.map { QueryRewrite($0) }
-        self.body = answer.flatMap { CompiledTemplate($0.body, for: EscapingContext(contentType: $0.contentType)) }
-        self.headers = answer?.headers.map { CompiledTemplate($0.value, for: EscapingContext(field: $0.name)) } ?? []
+        self.body = response.flatMap { CompiledTemplate($0.body, for: EscapingContext(contentType: $0.contentType)) }
+        self.headers = response?.headers.map { CompiledTemplate($0.value, for: EscapingContext(header: $0.name)) } ?? []
         var all = ([self.host, self.path, self.body] + self.headers).compactMap(\.self) + (self.query?.templates ?? [])
-        all += [self.requestFields, self.responseFields].flatMap { $0?.templates ?? [] }
-        self.hasGroups = all.contains(where: \.hasGroups)
-        if self.hasGroups, case .regex(let pattern) = route.match.path {
-            self.expression = try? RegularExpression.shared(pattern)
+        all += [self.requestHeaders, self.responseHeaders].flatMap { $0?.templates ?? [] }
+        self.usesCaptures = all.contains(where: \.usesCaptures)
+        if self.usesCaptures, case .regex(let pattern) = route.match.path {
+            self.regex = try? RegularExpression.shared(pattern)
         } else {
-            self.expression = nil
+            self.regex = nil
         }
         self.needsRequestID = all.contains(where: \.needsRequestID)
         if all.isEmpty, self.query == nil { return nil }
@@ -66,57 +66,57 @@ package final class RouteTemplates: Sendable {
     /// Expands the templates for a request.
     ///
     /// `requestID` is used only if ``needsRequestID`` is true.
-    package func write(_ request: RequestView, requestID: String) -> Expansion {
-        let groups = self.expression.map { expression in
+    package func expand(_ request: RequestView, requestID: String) -> Expansion {
+        let groups = self.regex.map { regex in
             let path = NormalizedText(path: request.path)
-            return RegexCaptures(expression.groups(path.bytes), in: path)
+            return RegexCaptures(regex.groups(path.bytes), in: path)
         }
         let values = TemplateValues(request: request, requestID: requestID).with(groups)
-        var written = Expansion()
-        if self.needsRequestID { written.requestID = requestID }
+        var expansion = Expansion()
+        if self.needsRequestID { expansion.requestID = requestID }
         // Expand these first, because a rejection response also gets these headers.
-        written.responseChanges = self.responseFields?.changes(values)
-        written.isRefused = !self.write(values, into: &written) || request.maps?.budget.leavesHeadUnclear == true
-        return written
+        expansion.responseChanges = self.responseHeaders?.changes(values)
+        expansion.isRejected = !self.expand(values, into: &expansion) || request.maps?.budget.isHeadMatchAborted == true
+        return expansion
     }
 
     /// Expands everything except response headers.
     ///
     /// Returns false if the host or path is invalid.
-    private func write(_ values: TemplateValues, into written: inout Expansion) -> Bool {
+    private func expand(_ values: TemplateValues, into expansion: inout Expansion) -> Bool {
         var host = self.route.rewrite.host
         var path = self.route.rewrite.path
         if case .redirect(let redirect) = self.route.target { (host, path) = (redirect.host, redirect.path) }
         if let template = self.host {
-            host = template.text(values)
+            host = template.render(values)
             guard let host, Self.isHost(host) else { return false }
         }
         var query = self.query?.query(values)
         if let template = self.path {
-            let (text, own) = Self.parts(of: template.text(values))
-            if let own { query = query ?? self.joined(own, values.request) }
+            let (text, pathQuery) = Self.parts(of: template.render(values))
+            if let pathQuery { query = query ?? self.joined(pathQuery, values.request) }
             path = path.map { $0.with(text) }
-            guard let path, path.isClear else { return false }
+            guard let path, path.isUnambiguous else { return false }
         }
         switch self.route.target {
         case .pool, .split, .named,
             .respond where self.route.hasOnlyFiles:
-            written.requestChanges = self.requestChanges(values, host: host, path: path, query: query)
+            expansion.requestChanges = self.requestChanges(values, host: host, path: path, query: query)
         case .redirect(var redirect):
             (redirect.host, redirect.path) = (host, path)
             if query != nil { redirect.stripsQuery = false }
-            written.answer = RedirectResponse(redirect, match: self.route.match, query: query).answer(values.request)
-            return written.answer != nil
+            expansion.response = RedirectResponse(redirect, match: self.route.match, query: query).response(values.request)
+            return expansion.response != nil
         case .respond(var fixed):
             // The fixed response is the fallback for missing files.
             if self.route.files != nil {
-                written.requestChanges = self.requestChanges(values, host: host, path: path, query: query)
+                expansion.requestChanges = self.requestChanges(values, host: host, path: path, query: query)
             }
-            if let body = self.body { fixed.body = body.text(values) }
+            if let body = self.body { fixed.body = body.render(values) }
             for (index, template) in self.headers.enumerated() {
-                if let template { fixed.headers[index].value = template.text(values) }
+                if let template { fixed.headers[index].value = template.render(values) }
             }
-            written.answer = PreparedResponse(fixed).answer
+            expansion.response = PreparedResponse(fixed).response
         }
         return true
     }
@@ -128,9 +128,9 @@ package final class RouteTemplates: Sendable {
         path: Route.PathChange?,
         query: [UInt8]?
     ) -> RequestChanges? {
-        guard self.requestFields != nil || self.host != nil || self.path != nil || query != nil else { return nil }
+        guard self.requestHeaders != nil || self.host != nil || self.path != nil || query != nil else { return nil }
         return RequestChanges(
-            fields: self.requestFields?.changes(values) ?? HeaderEdits(self.route.requestHeaders),
+            headers: self.requestHeaders?.changes(values) ?? HeaderEdits(self.route.requestHeaders),
             host: host,
             path: path.map { PathRewrite($0, match: self.route.match) },
             prefix: self.route.strippedPrefix,
@@ -156,7 +156,7 @@ package final class RouteTemplates: Sendable {
     /// A redirect's host has no port.
     private static func isHost(_ text: String) -> Bool {
         // An escape may hide a slash.
-        !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { HeaderSyntax.isHost($0) }
+        !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { HeaderSyntax.isValidHost($0) }
     }
 }
 
@@ -174,7 +174,7 @@ struct HeaderTemplates: Sendable {
     init?(_ changes: Route.HeaderChanges) {
         var hasTemplates = false
         self.lines = (changes.set + changes.add).map { line in
-            guard let template = CompiledTemplate(line.value, for: EscapingContext(field: line.name)) else {
+            guard let template = CompiledTemplate(line.value, for: EscapingContext(header: line.name)) else {
                 return .fixed(Array("\(line.name): \(line.value)\r\n".utf8))
             }
             hasTemplates = true
@@ -190,17 +190,17 @@ struct HeaderTemplates: Sendable {
     }
 
     func changes(_ values: TemplateValues) -> HeaderEdits {
-        var written: [UInt8] = []
+        var expansion: [UInt8] = []
         for line in self.lines {
             switch line {
-            case .fixed(let bytes): written += bytes
+            case .fixed(let bytes): expansion += bytes
             case .template(let name, let template):
-                written += name
-                template.write(values, to: &written)
-                written += [0x0D, 0x0A]
+                expansion += name
+                template.write(values, to: &expansion)
+                expansion += [0x0D, 0x0A]
             }
         }
-        return HeaderEdits(self.fixed, lines: written)
+        return HeaderEdits(self.fixed, lines: expansion)
     }
 }
 
@@ -221,8 +221,8 @@ extension Route.PathChange {
     }
 
     /// Whether the path is unambiguous and cannot escape the route's target.
-    fileprivate var isClear: Bool {
-        Array(self.text.utf8).withUnsafeBytes { RequestPath.isClear($0) }
+    fileprivate var isUnambiguous: Bool {
+        Array(self.text.utf8).withUnsafeBytes { RequestPath.isUnambiguous($0) }
     }
 }
 

@@ -3,7 +3,7 @@
 /// No value can terminate a line, string or tag, change the host, or escape from a path.
 package enum EscapingContext: Sendable, Equatable {
     /// A header value.
-    case field
+    case header
     /// A `Set-Cookie` value, where a semicolon would start another attribute.
     case cookie
     /// A header that holds a URI, such as `Location`.
@@ -21,12 +21,12 @@ package enum EscapingContext: Sendable, Equatable {
     case json
 
     /// The context for the value of the named header.
-    init(field name: String) {
+    init(header name: String) {
         guard name.lowercased() != "set-cookie" else {
             self = .cookie
             return
         }
-        self = ["location", "content-location", "refresh", "link"].contains(name.lowercased()) ? .uri : .field
+        self = ["location", "content-location", "refresh", "link"].contains(name.lowercased()) ? .uri : .header
     }
 
     /// The context for a body with this media type.
@@ -42,9 +42,9 @@ package enum EscapingContext: Sendable, Equatable {
     }
 
     /// Whether values taken from a URI stay percent-encoded in this context.
-    var takesEscapes: Bool {
+    var preservesPercentEncoding: Bool {
         switch self {
-        case .field, .cookie, .uri, .path, .query: true
+        case .header, .cookie, .uri, .path, .query: true
         case .host, .text, .markup, .json: false
         }
     }
@@ -72,7 +72,7 @@ package enum EscapingContext: Sendable, Equatable {
     /// Appends a value, escaped for this context.
     func write(_ value: some Sequence<UInt8>, _ kind: Kind, to output: inout [UInt8]) {
         switch self {
-        case .field: for byte in value { output.append(byte < 0x20 || byte == 0x7F ? 0x20 : byte) }
+        case .header: for byte in value { output.append(byte < 0x20 || byte == 0x7F ? 0x20 : byte) }
         case .cookie:
             for byte in value {
                 if byte == UInt8(ascii: ";"), kind != .reference {
@@ -111,8 +111,8 @@ package enum EscapingContext: Sendable, Equatable {
             if isSecondSlash, kind != .query, isJoined { continue }
             // A raw path never contains `?`, but a map key may include more than the path.
             let isQuery = byte == UInt8(ascii: "?") && self == .path
-            let isHidden = isQuery || (isSecondSlash && kind == .query && !(self == .uri && isInPath))
-            if !isHidden, Self.isKept(byte, kind, isInPath: isInPath) {
+            let mustEscape = isQuery || (isSecondSlash && kind == .query && !(self == .uri && isInPath))
+            if !mustEscape, Self.isUnescaped(byte, kind, isInPath: isInPath) {
                 output.append(byte)
                 if isSlash { isInPath = true }
             } else {
@@ -130,15 +130,15 @@ package enum EscapingContext: Sendable, Equatable {
     }
 
     private static func writeQuery(_ byte: UInt8, _ kind: Kind, to output: inout [UInt8]) {
-        let isKept =
+        let isUnescaped =
             switch (kind, byte) {
             case (_, 0...0x20), (_, 0x7F...0xFF), (_, UInt8(ascii: "#")), (.path, UInt8(ascii: "&")),
                 (.path, UInt8(ascii: "+")):
                 false
-            case (.text, _): Self.isKept(byte, .text, isInPath: true)
+            case (.text, _): Self.isUnescaped(byte, .text, isInPath: true)
             default: true
             }
-        if isKept { output.append(byte) } else { self.writeEscaped(byte, to: &output) }
+        if isUnescaped { output.append(byte) } else { self.writeEscaped(byte, to: &output) }
     }
 
     /// Whether the URI at the end of `text` has reached its path or query.
@@ -156,7 +156,7 @@ package enum EscapingContext: Sendable, Equatable {
     }
 
     /// Whether a byte needs no escape in a URI (RFC 3986 section 2.3).
-    private static func isKept(_ byte: UInt8, _ kind: Kind, isInPath: Bool) -> Bool {
+    private static func isUnescaped(_ byte: UInt8, _ kind: Kind, isInPath: Bool) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
             UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: "_"),

@@ -12,12 +12,12 @@ package struct TemplateValues {
     /// The request ID, shared by all templates.
     private let requestID: String
     /// Whether the path variable yields the normalized path instead of the raw one.
-    private var comparesPath: Bool
+    private var normalizesPath: Bool
 
-    package init(request: RequestView, requestID: String = "", comparesPath: Bool = false) {
+    package init(request: RequestView, requestID: String = "", normalizesPath: Bool = false) {
         self.request = request
         self.requestID = requestID
-        self.comparesPath = comparesPath
+        self.normalizesPath = normalizesPath
     }
 
     /// A copy with different captures.
@@ -28,17 +28,17 @@ package struct TemplateValues {
     }
 
     /// A copy for expanding map keys: no captures, and the normalized path.
-    var forKey: Self {
+    var forMapKey: Self {
         var values = self
         values.groups = nil
-        values.comparesPath = true
+        values.normalizesPath = true
         return values
     }
 
     /// Calls `body` with a variable's value and encoding for use in `context`, or with nil if the request lacks it.
     package func with(
         _ value: Template.Variable,
-        for place: EscapingContext = .text,
+        for context: EscapingContext = .text,
         _ body: (UnsafeRawBufferPointer?, EscapingContext.Kind) -> Void
     ) {
         let (parser, bytes, client) = (self.request.parser, self.request.bytes, self.request.client)
@@ -50,8 +50,8 @@ package struct TemplateValues {
         case .clientPort: text(client.port == 0 ? "" : "\(client.port)")
         case .scheme: text("\(client.scheme)")
         case .host: body(parser.request.host.isEmpty ? nil : parser.request.host.slice(of: bytes), .word)
-        case .port: text(self.request.askedPort)
-        case .path where self.comparesPath: RequestPath.withCompared(self.request.path) { body($0, .path) }
+        case .port: text(self.request.requestedPort)
+        case .path where self.normalizesPath: RequestPath.withNormalized(self.request.path) { body($0, .path) }
         case .path: body(self.request.path, .path)
         case .query: body(parser.request.query.isEmpty ? nil : parser.request.query.slice(of: bytes), .query)
         case .requestID: text(self.requestID)
@@ -69,7 +69,7 @@ package struct TemplateValues {
             let isFound = self.request.maps?.write(name, self, for: .text, to: &found) == true
             found.withUnsafeBytes { body(isFound ? $0 : nil, .text) }
         case .group(let index):
-            if let groups = self.groups { groups.with(index, for: place, body) } else { body(nil, .text) }
+            if let groups = self.groups { groups.with(index, for: context, body) } else { body(nil, .text) }
         }
     }
 }

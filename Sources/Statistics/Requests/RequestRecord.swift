@@ -27,17 +27,17 @@ package struct RequestRecord: Packable, Codable, Sendable, Equatable {
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&time)
-        packer.text(&listener)
-        packer.text(&client)
-        packer.text(&method)
-        packer.text(&host)
-        packer.text(&path)
+        packer.string(&listener)
+        packer.string(&client)
+        packer.string(&method)
+        packer.string(&host)
+        packer.string(&path)
         packer.number(&status)
         packer.number(&microseconds)
         packer.number(&bytes)
-        packer.text(&pool)
-        packer.text(&backend)
-        packer.text(&reason)
+        packer.string(&pool)
+        packer.string(&backend)
+        packer.string(&reason)
     }
 }
 
@@ -45,7 +45,7 @@ package struct RequestRecord: Packable, Codable, Sendable, Equatable {
 ///
 /// Nodes collect matching requests between polls under its ID.
 package struct RequestFilter: Packable, Sendable, Hashable {
-    package var watch: UInt64 = 0
+    package var watchID: UInt64 = 0
     package var pool: String?
     package var lowestStatus = 0
     package var highestStatus = 999
@@ -59,12 +59,12 @@ package struct RequestFilter: Packable, Sendable, Hashable {
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
-        packer.number(&watch)
-        packer.text(&pool)
+        packer.number(&watchID)
+        packer.string(&pool)
         packer.number(&lowestStatus)
         packer.number(&highestStatus)
-        packer.text(&path)
-        packer.text(&client)
+        packer.string(&path)
+        packer.string(&client)
         packer.number(&microseconds)
     }
 }
@@ -80,7 +80,7 @@ package struct RequestSample: Packable, Codable, Sendable, Equatable {
     /// Live members whose requests are missing.
     package var missing: [String] = []
     /// Whether the node rejected the filter because too many are active.
-    package var isRefused = false
+    package var isRejected = false
 
     private enum CodingKeys: String, CodingKey { case requests, matched, missing }
 
@@ -103,6 +103,6 @@ package struct RequestSample: Packable, Codable, Sendable, Equatable {
     package mutating func pack(_ packer: inout Packer) {
         packer.list(&requests)
         packer.number(&matched)
-        packer.flag(&isRefused)
+        packer.flag(&isRejected)
     }
 }

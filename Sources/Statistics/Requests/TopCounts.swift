@@ -13,16 +13,16 @@ package struct TopCounts: Sendable, Equatable {
     }
 
     /// Returns the keys with the highest counts, in descending order.
-    package func first(_ most: Int) -> [(key: String, value: Int)] {
-        Array(counts.sorted { $0.value == $1.value ? $0.key < $1.key : $0.value > $1.value }.prefix(most))
+    package func top(_ limit: Int) -> [(key: String, value: Int)] {
+        Array(counts.sorted { $0.value == $1.value ? $0.key < $1.key : $0.value > $1.value }.prefix(limit))
     }
 
     /// Keeps only the `limit` most frequent keys.
-    package mutating func keep(_ most: Int) {
-        guard counts.count > most else { return }
-        let kept = first(most + 1)
-        error &+= kept[most].value
-        counts = Dictionary(uniqueKeysWithValues: kept.prefix(most).map { ($0.key, $0.value) })
+    package mutating func trim(_ limit: Int) {
+        guard counts.count > limit else { return }
+        let kept = top(limit + 1)
+        error &+= kept[limit].value
+        counts = Dictionary(uniqueKeysWithValues: kept.prefix(limit).map { ($0.key, $0.value) })
     }
 
     private struct Row: Packable {
@@ -30,7 +30,7 @@ package struct TopCounts: Sendable, Equatable {
         var count = 0
 
         mutating func pack(_ packer: inout Packer) {
-            packer.text(&text)
+            packer.string(&text)
             packer.number(&count)
         }
     }
@@ -65,11 +65,11 @@ package struct TopTraffic: Packable, Sendable, Equatable {
     }
 
     /// Keeps only the top `limit` keys of each table.
-    package mutating func keep(_ most: Int) {
-        clients.keep(most)
-        failingClients.keep(most)
-        paths.keep(most)
-        failures.keep(most)
+    package mutating func trim(_ limit: Int) {
+        clients.trim(limit)
+        failingClients.trim(limit)
+        paths.trim(limit)
+        failures.trim(limit)
     }
 
     package mutating func pack(_ packer: inout Packer) {
@@ -85,23 +85,23 @@ package struct TopTraffic: Packable, Sendable, Equatable {
 package struct TopTrafficHistory: Packable, Sendable, Equatable {
     package static let count = 5
     /// The maximum number of keys per table and minute.
-    private static let kept = 1_000
+    private static let keysMax = 1_000
 
     /// One entry per minute, newest first.
     package private(set) var minutes = Array(repeating: TopTraffic(), count: Self.count)
     /// The current minute since the Unix epoch.
-    private var present: UInt64 = 0
+    private var currentMinute: UInt64 = 0
 
     package init() {}
 
     /// Adds traffic for a minute since the Unix epoch, and drops expired minutes.
     package mutating func add(_ traffic: TopTraffic, minute: UInt64) {
         // A clock that is set back begins a new minute, too.
-        let passed = Int(min(minute >= present ? minute - present : 1, UInt64(Self.count)))
+        let passed = Int(min(minute >= currentMinute ? minute - currentMinute : 1, UInt64(Self.count)))
         minutes = Array(repeating: TopTraffic(), count: passed) + minutes.dropLast(passed)
-        present = minute
+        currentMinute = minute
         minutes[0].add(traffic)
-        minutes[0].keep(Self.kept)
+        minutes[0].trim(Self.keysMax)
     }
 
     /// Adds the minutes of another node.
@@ -110,9 +110,9 @@ package struct TopTrafficHistory: Packable, Sendable, Equatable {
     }
 
     /// Returns a copy with at most `limit` keys per table and minute.
-    package func keeping(_ most: Int) -> Self {
+    package func trimmed(_ limit: Int) -> Self {
         var less = self
-        for index in minutes.indices { less.minutes[index].keep(most) }
+        for index in minutes.indices { less.minutes[index].trim(limit) }
         return less
     }
 

@@ -46,11 +46,11 @@ struct BackendsCommand: ParsableCommand {
                 change: .add(weight: weight),
                 expires: expires?.duration
             )
-            let answer = try admin.ask { try $0.send(command) }
-            let state = answer.addition?.weight.map { "added, weight \($0)" } ?? "in the pool as configured"
-            Console.print("\(answer.pool)/\(answer.address): \(state)")
-            answer.warn()
-            admin.warnOfUnheard()
+            let response = try admin.withClient { try $0.send(command) }
+            let state = response.addition?.weight.map { "added, weight \($0)" } ?? "in the pool as configured"
+            Console.print("\(response.pool)/\(response.address): \(state)")
+            response.warn()
+            admin.warnOfUnreachableMembers()
         }
     }
 
@@ -84,10 +84,10 @@ struct BackendsCommand: ParsableCommand {
                 change: .remove,
                 expires: expires?.duration
             )
-            let answer = try admin.ask { try $0.send(command) }
-            Console.print("\(answer.pool)/\(answer.address): removed")
-            answer.warn()
-            admin.warnOfUnheard()
+            let response = try admin.withClient { try $0.send(command) }
+            Console.print("\(response.pool)/\(response.address): removed")
+            response.warn()
+            admin.warnOfUnreachableMembers()
         }
     }
 
@@ -105,9 +105,9 @@ struct BackendsCommand: ParsableCommand {
 
         func run() throws {
             if json {
-                Console.write(String(decoding: try admin.ask { try $0.get("/v1/additions") }, as: UTF8.self))
+                Console.write(String(decoding: try admin.withClient { try $0.get("/v1/additions") }, as: UTF8.self))
             } else {
-                for line in ReportFormatter.additions(try admin.ask { try $0.additions() }) { Console.print(line) }
+                for line in ReportFormatter.additions(try admin.withClient { try $0.additions() }) { Console.print(line) }
             }
         }
     }

@@ -26,16 +26,16 @@ struct BanCommand: ParsableCommand {
 
     func run() throws {
         for client in clients {
-            var order = BanRequest(client: client, duration: duration?.duration ?? .seconds(3_600))
-            (order.limit, order.reason) = (limit, reason)
-            let report = try admin.ask { try $0.send(order) }
+            var request = BanRequest(client: client, duration: duration?.duration ?? .seconds(3_600))
+            (request.limit, request.reason) = (limit, reason)
+            let report = try admin.withClient { try $0.send(request) }
             for ban in report.bans {
                 let change = ban.limit.map { "limited to \($0) requests a minute" } ?? "banned"
                 Console.print(
                     "\(ban.client): \(change) for \(ReportFormatter.uptime(seconds: (ban.until - ban.since).rounded()))"
                 )
             }
-            report.warnUnlessKept()
+            report.warnIfNotPersisted()
         }
     }
 }
@@ -54,10 +54,10 @@ struct UnbanCommand: ParsableCommand {
 
     func run() throws {
         for client in clients {
-            let report = try admin.ask { try $0.send(BanRequest(client: client, duration: nil)) }
+            let report = try admin.withClient { try $0.send(BanRequest(client: client, duration: nil)) }
             let others = report.bans.map(\.client) + report.lists.map(\.name)
-            Console.print(TextSanitizer.of("\(client): unbanned" + others.map { "; \($0) still applies" }.joined()))
-            report.warnUnlessKept()
+            Console.print(TextSanitizer.sanitize("\(client): unbanned" + others.map { "; \($0) still applies" }.joined()))
+            report.warnIfNotPersisted()
         }
     }
 }
@@ -82,14 +82,14 @@ struct BansCommand: ParsableCommand {
 
     func run() throws {
         let path = AdminClient.bansPath(client: client, most: most)
-        guard !json else { return Console.write(String(decoding: try admin.ask { try $0.get(path) }, as: UTF8.self)) }
-        let report = try admin.ask { try $0.read(BansDocument.self, at: path) }
+        guard !json else { return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self)) }
+        let report = try admin.withClient { try $0.read(BansDocument.self, at: path) }
         for line in ReportFormatter.bans(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
     }
 }
 
 extension BansDocument {
-    fileprivate func warnUnlessKept() {
-        if let notKept { Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.of(notKept))") }
+    fileprivate func warnIfNotPersisted() {
+        if let persistenceError { Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.sanitize(persistenceError))") }
     }
 }

@@ -25,9 +25,9 @@ struct CertificatesCommand: ParsableCommand {
 
         func run() throws {
             if json {
-                Console.write(String(decoding: try admin.ask { try $0.get("/v1/certificates") }, as: UTF8.self))
+                Console.write(String(decoding: try admin.withClient { try $0.get("/v1/certificates") }, as: UTF8.self))
             } else {
-                for line in ReportFormatter.certificates(try admin.ask { try $0.certificates() }) { Console.print(line) }
+                for line in ReportFormatter.certificates(try admin.withClient { try $0.certificates() }) { Console.print(line) }
             }
         }
     }
@@ -46,7 +46,7 @@ struct CertificatesCommand: ParsableCommand {
         var name: String
 
         func run() throws {
-            try admin.ask { try $0.renewCertificate(name) }
+            try admin.withClient { try $0.renewCertificate(name) }
             Console.print("\(name): a new certificate is being ordered")
         }
     }

@@ -21,8 +21,8 @@ struct CheckCommand: AsyncParsableCommand {
         var host = host
         // The service may lack access to files and ports that root can use.
         let service = file.isPackaged ? ServiceUser() : nil
-        host.hiddenFolders = service?.hiddenFolders ?? []
-        let user = service.flatMap { $0.act() ? $0 : nil }
+        host.inaccessibleDirectories = service?.hiddenDirectories ?? []
+        let user = service.flatMap { $0.impersonate() ? $0 : nil }
         let configuration: Configuration
         do {
             configuration = try file.load(isStrict: !allowExpired, on: host)
@@ -32,7 +32,7 @@ struct CheckCommand: AsyncParsableCommand {
         }
         // A file at another path may be meant for a host with different containers and Ingresses.
         if file.isPackaged {
-            for fault in await Node.sourceFaults(for: configuration) { Console.printError(fault) }
+            for failure in await Node.sourceErrors(for: configuration) { Console.printError(failure) }
         }
         Console.print("\(file.path): OK")
     }
@@ -41,13 +41,13 @@ struct CheckCommand: AsyncParsableCommand {
     private var host: HostInfo {
         // A file at another path may be meant for another host, or for a port that the old server still holds.
         let ports = PortConflictChecker(file: file.path, isStrict: file.isPackaged && !allowExpired)
-        guard instance != nil || file.isPackaged else { return HostInfo { ports.obstacle(at: $0, for: $1) } }
+        guard instance != nil || file.isPackaged else { return HostInfo { ports.conflict(at: $0, for: $1) } }
         let units = SocketUnits()
         var host = HostInfo(
             instances: instance ?? units.highestInstance,
-            isFound: instance == nil,
+            isDetected: instance == nil,
             sockets: units.sockets
-        ) { ports.obstacle(at: $0, for: $1) }
+        ) { ports.conflict(at: $0, for: $1) }
         host.datagramSockets = units.datagramNames
         return host
     }

@@ -27,10 +27,10 @@ struct OverridesCommand: ParsableCommand {
 
         func run() throws {
             if json {
-                Console.write(String(decoding: try admin.ask { try $0.get("/v1/decisions") }, as: UTF8.self))
+                Console.write(String(decoding: try admin.withClient { try $0.get("/v1/decisions") }, as: UTF8.self))
             } else {
                 let now = Double(WallClock.milliseconds) / 1_000
-                for line in ReportFormatter.decisions(try admin.ask { try $0.decisions() }, now: now) { Console.print(line) }
+                for line in ReportFormatter.overrides(try admin.withClient { try $0.overrides() }, now: now) { Console.print(line) }
             }
         }
     }
@@ -50,10 +50,10 @@ struct OverridesCommand: ParsableCommand {
 
         func run() throws {
             for target in targets {
-                try admin.ask { try $0.takeBack(pool: target.pool, backend: target.backend) }
+                try admin.withClient { try $0.removeOverrides(pool: target.pool, backend: target.backend) }
                 Console.print("\(target): overrides removed")
             }
-            admin.warnOfUnheard()
+            admin.warnOfUnreachableMembers()
         }
     }
 }

@@ -44,31 +44,31 @@ struct DrainCommand: ParsableCommand {
             backend: target.backend,
             change: .drain(true),
             expires: expires?.duration,
-            isKept: keep
+            survivesRemoval: keep
         )
-        let answer = try admin.ask { try $0.send(command) }
+        let response = try admin.withClient { try $0.send(command) }
         Console.print("\(target): draining")
-        answer.tellEnd()
-        answer.warnIfNotKept()
-        if wait { try waitUntilIdle() } else { admin.warnOfUnheard() }
+        response.printLifetimeNote()
+        response.warnIfNotPersisted()
+        if wait { try waitUntilIdle() } else { admin.warnOfUnreachableMembers() }
     }
 
     private func waitUntilIdle() throws {
         let start = ContinuousClock.now
         var drain = DrainMonitor()
-        var told: DrainProgress?
+        var lastPrinted: DrainProgress?
         var sessions = StickySessionCounter(target: target)
         while true {
-            let unheard = try admin.unheard(since: ContinuousClock.now - start)
-            let pools = try admin.ask { try $0.pools() }
+            let unreachable = try admin.unreachableMembers(since: ContinuousClock.now - start)
+            let pools = try admin.withClient { try $0.pools() }
             let found = pools.first { $0.name == target.pool }?.backends.named(target.backend)
             let now = ContinuousClock.now - start
-            switch drain.saw(found, unheard: unheard, now: now) {
+            switch drain.observe(found, unreachable: unreachable, now: now) {
             case .idle:
-                for line in unheard.warningOfOld { Console.printError("apus: \(line)") }
+                for line in unreachable.presumedGoneWarnings { Console.printError("apus: \(line)") }
                 Console.print("\(target): nothing in flight")
                 return
-            case .unheard(let reason):
+            case .unreachable(let reason):
                 Console.printError("apus: \(target) has nothing in flight as far as is known, but \(reason)")
                 throw ExitStatus.failed
             case .ended(let reason):
@@ -78,13 +78,13 @@ struct DrainCommand: ParsableCommand {
                 let progress = found.map { backend in
                     DrainProgress(backend, sessions: backend.keepsSessions ? sessions.number(admin, now: now) : nil)
                 }
-                if let progress, progress.isWaiting, told == nil || Console.isTerminal, progress != told {
+                if let progress, progress.isWaiting, lastPrinted == nil || Console.isTerminal, progress != lastPrinted {
                     Console.print("\(target): \(progress.text(now: Int(WallClock.milliseconds / 1_000)))")
-                    told = progress
+                    lastPrinted = progress
                 }
                 if let timeout, now >= timeout.duration {
                     Console.printError("apus: \(target) has \(inFlight) in flight after \(timeout.duration.text)")
-                    for line in unheard.warnings { Console.printError("apus: \(line)") }
+                    for line in unreachable.warnings { Console.printError("apus: \(line)") }
                     throw ExitStatus.failed
                 }
             }
@@ -95,21 +95,21 @@ struct DrainCommand: ParsableCommand {
 
 /// Periodically fetches a drained backend's cluster-wide number of sticky sessions.
 private struct StickySessionCounter {
-    private static let pause = Duration.seconds(5)
+    private static let pollInterval = Duration.seconds(5)
 
     let target: BackendTarget
     private var number: Int?
-    private var asked: Duration?
+    private var lastPolled: Duration?
 
     init(target: BackendTarget) { self.target = target }
 
     /// Returns the number of sessions, or nil if it is unknown.
     mutating func number(_ admin: AdminOption, now: Duration) -> Int? {
-        if let asked, now - asked < Self.pause { return number }
-        asked = now
-        let overview = try? admin.ask { try $0.cluster() }
+        if let lastPolled, now - lastPolled < Self.pollInterval { return number }
+        lastPolled = now
+        let overview = try? admin.withClient { try $0.cluster() }
         let pool = overview?.report.pools.first { $0.name == target.pool }
-        number = pool?.backends.named(target.backend).map { $0.sessions?.number ?? 0 }
+        number = pool?.backends.named(target.backend).map { $0.sessions?.estimate ?? 0 }
         return number
     }
 }
@@ -128,9 +128,9 @@ struct UndrainCommand: ParsableCommand {
 
     func run() throws {
         let command = BackendCommand(pool: target.pool, backend: target.backend, change: .drain(false))
-        let answer = try admin.ask { try $0.send(command) }
+        let response = try admin.withClient { try $0.send(command) }
         Console.print("\(target): not draining")
-        answer.warnIfNotKept()
-        admin.warnOfUnheard()
+        response.warnIfNotPersisted()
+        admin.warnOfUnreachableMembers()
     }
 }

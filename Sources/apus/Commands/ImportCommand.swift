@@ -30,7 +30,7 @@ struct ImportCommand: ParsableCommand {
         }
         // Relative paths in the files are resolved against the first file's directory.
         let paths = files.map { $0 == "-" ? "/dev/stdin" : $0 }
-        let importer = Importer(surroundings: HostEnvironment(), checkRegex: Node.validateRegularExpression)
+        let importer = Importer(environment: HostEnvironment(), checkRegex: Node.validateRegularExpression)
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
             outcome = try importer.outcome(of: paths, for: product, on: SocketUnits().packagedHost)
@@ -38,7 +38,7 @@ struct ImportCommand: ParsableCommand {
             Console.printErrors(error.lines)
             throw ExitStatus.badConfiguration
         }
-        guard Console.deliver(String(outcome.text.dropLast())) else { throw ExitStatus.failed }
+        guard Console.printChecked(String(outcome.text.dropLast())) else { throw ExitStatus.failed }
         Console.printErrors(outcome.remarks.lines + outcome.errors)
         if !outcome.commands.isEmpty {
             Console.printErrors(["run on this host before the file is used:"] + outcome.commands.map { "  \($0)" })

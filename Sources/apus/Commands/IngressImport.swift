@@ -25,7 +25,7 @@ enum IngressImport {
         var errors: [String] = []
         for path in paths.flatMap({ type(of: $0) == S_IFDIR ? manifests(in: $0) : [$0] }) {
             do throws(FileReadError) {
-                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, sizeMax: sizeMax)
+                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, maxSize: sizeMax)
                 errors += review.read(file.bytes, file: path)
             } catch {
                 errors.append("\(path): error: \(error.text)")
@@ -33,13 +33,13 @@ enum IngressImport {
         }
         let findings = review.findings { Node.validateRegularExpression($0) }
         for finding in findings {
-            Console.print(TextSanitizer.of("\(finding.name): \(finding.faults.isEmpty ? "compatible" : "differs")"))
-            for fault in finding.faults {
-                Console.print(TextSanitizer.of("  \(fault.isWarning ? "warning" : "error"): \(fault.textForAuthor)"))
+            Console.print(TextSanitizer.sanitize("\(finding.name): \(finding.diagnostics.isEmpty ? "compatible" : "differs")"))
+            for failure in finding.diagnostics {
+                Console.print(TextSanitizer.sanitize("  \(failure.isWarning ? "warning" : "error"): \(failure.userMessage)"))
             }
         }
-        let refused = findings.count { $0.faults.contains { !$0.isWarning } }
-        let same = findings.count(where: \.faults.isEmpty)
+        let refused = findings.count { $0.diagnostics.contains { !$0.isWarning } }
+        let same = findings.count(where: \.diagnostics.isEmpty)
         Console.print(
             "\(findings.count) Ingresses: \(same) compatible, \(findings.count - same - refused) with warnings, "
                 + "\(refused) with errors"
@@ -49,9 +49,9 @@ enum IngressImport {
         if refused > 0 { throw ExitStatus.failed }
     }
 
-    private static func manifests(in folder: String) -> [String] {
-        FileOperations.names(in: folder).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
-            let path = "\(folder)/\(name)"
+    private static func manifests(in directory: String) -> [String] {
+        FileOperations.names(in: directory).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
+            let path = "\(directory)/\(name)"
             // Do not follow directory symlinks, which may form a cycle.
             if type(of: path, followsLinks: false) == S_IFDIR { return manifests(in: path) }
             return [".yaml", ".yml", ".json"].contains(where: name.hasSuffix) ? [path] : []

@@ -15,7 +15,7 @@ struct KeygenCommand: ParsableCommand {
     )
 
     func run() throws {
-        guard Console.deliver(Self.newKey()) else {
+        guard Console.printChecked(Self.newKey()) else {
             let reason = String(cString: strerror(errno))
             Console.printError("error: cannot write the key: \(reason)")
             throw ExitCode.failure

@@ -22,37 +22,37 @@ struct MembersCommand: ParsableCommand {
     var json = false
 
     func run() throws {
-        if check { return try checkWays() }
+        if check { return try checkConnectivity() }
         if json {
-            Console.write(String(decoding: try admin.ask { try $0.get("/v1/members") }, as: UTF8.self))
+            Console.write(String(decoding: try admin.withClient { try $0.get("/v1/members") }, as: UTF8.self))
         } else {
-            for line in ReportFormatter.members(try admin.ask { try $0.members() }) {
+            for line in ReportFormatter.members(try admin.withClient { try $0.members() }) {
                 Console.print(line)
             }
-            let cluster = try admin.ask { try $0.status() }.cluster
+            let cluster = try admin.withClient { try $0.status() }.cluster
             warn(of: (cluster?.missingSeeds ?? []) + (cluster?.blockedMembers ?? []))
         }
     }
 
-    private func checkWays() throws {
-        let (bytes, report) = try admin.ask(timeout: Self.checkTimeout) { try $0.checkMembers() }
+    private func checkConnectivity() throws {
+        let (bytes, report) = try admin.withClient(timeout: Self.checkTimeout) { try $0.checkMembers() }
         if json {
             Console.write(String(decoding: bytes, as: UTF8.self))
         } else {
-            for line in ReportFormatter.paths(report) { Console.print(line) }
+            for line in ReportFormatter.connectivity(report) { Console.print(line) }
         }
-        let status = try admin.ask { try $0.status() }
+        let status = try admin.withClient { try $0.status() }
         // The check already covered blocked members, so only report missing seeds.
         let missing = status.cluster?.missingSeeds ?? []
         warn(of: missing)
-        guard report.isGood, missing.isEmpty else { throw ExitStatus.failed }
+        guard report.isHealthy, missing.isEmpty else { throw ExitStatus.failed }
         guard status.cluster?.cutOff == true else { return }
         Console.printError("apus: \(status.name) is alone: no member in cluster.join responds; see its log")
         throw ExitStatus.failed
     }
 
-    private func warn(of troubles: [ClusterStatus.PeerProblem]) {
-        for trouble in troubles { Console.printError("apus: \(trouble.name) \(trouble.text)") }
+    private func warn(of problems: [ClusterStatus.PeerProblem]) {
+        for problem in problems { Console.printError("apus: \(problem.name) \(problem.message)") }
     }
 
     /// `apus members forget`: removes a permanently gone member.
@@ -73,7 +73,7 @@ struct MembersCommand: ParsableCommand {
         }
 
         func run() throws {
-            try admin.ask { try $0.forgetMember(name) }
+            try admin.withClient { try $0.forgetMember(name) }
             Console.print("\(name): forgotten")
         }
     }

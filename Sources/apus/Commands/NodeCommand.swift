@@ -20,7 +20,7 @@ struct NodeCommand: ParsableCommand {
         @OptionGroup var admin: AdminOption
 
         func run() throws {
-            let status = try admin.ask { try $0.setNodeDrain(true) }
+            let status = try admin.withClient { try $0.setNodeDrain(true) }
             Console.print("\(status.name): draining, \(status.inFlight) in flight")
         }
     }
@@ -35,7 +35,7 @@ struct NodeCommand: ParsableCommand {
         @OptionGroup var admin: AdminOption
 
         func run() throws {
-            let status = try admin.ask { try $0.setNodeDrain(false) }
+            let status = try admin.withClient { try $0.setNodeDrain(false) }
             Console.print("\(status.name): \(status.ready ? "ready" : "not ready")")
         }
     }

@@ -52,11 +52,11 @@ struct DashboardCommand: AsyncParsableCommand {
 
     /// Exits with an error if the node cannot provide the dashboard's data.
     private func check() throws {
-        try admin.ask { client in
+        try admin.withClient { client in
             do throws(AdminClientError) {
                 _ = try client.get("/v1/cluster?pool=")
-            } catch .refused(status: 404, _) {
-                throw AdminClientError.refused(status: 404, message: "its release has no dashboard; upgrade it")
+            } catch .rejected(status: 404, _) {
+                throw AdminClientError.rejected(status: 404, message: "its release has no dashboard; upgrade it")
             }
         }
     }

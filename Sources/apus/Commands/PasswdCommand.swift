@@ -41,19 +41,19 @@ struct PasswdCommand: ParsableCommand {
                 try write(hash: nil)
                 return
             }
-            let random = (0..<PasswordHash.randomCount).map { _ in UInt8.random(in: .min ... .max) }
+            let random = (0..<PasswordHash.saltSize).map { _ in UInt8.random(in: .min ... .max) }
             guard let hash = PasswordHash.make(try PasswordPrompt.read(), cost: cost, random: random) else {
                 throw PasswdFailure("the system's libcrypt does not support bcrypt")
             }
             if file == nil {
-                guard Console.deliver("\(user):\(hash.text)") else {
+                guard Console.printChecked("\(user):\(hash.text)") else {
                     throw PasswdFailure("cannot write: \(String(cString: strerror(errno)))")
                 }
             } else {
                 try write(hash: hash)
             }
         } catch {
-            Console.printError("apus: \(error.text)")
+            Console.printError("apus: \(error.message)")
             throw ExitStatus.failed
         }
     }
@@ -61,7 +61,7 @@ struct PasswdCommand: ParsableCommand {
     private func write(hash: PasswordHash?) throws(PasswdFailure) {
         guard let file else { return }
         let users = try UsersFile(file)
-        guard let changed = PasswordFileEditor.changed(users.bytes, user: user, hash: hash) else {
+        guard let changed = PasswordFileEditor.updating(users.bytes, user: user, hash: hash) else {
             throw PasswdFailure("\(file): has no user \(user)")
         }
         try users.replace(with: changed)
@@ -70,9 +70,9 @@ struct PasswdCommand: ParsableCommand {
 
 /// An error of `apus passwd`.
 struct PasswdFailure: Error {
-    let text: String
+    let message: String
 
-    init(_ text: String) { self.text = text }
+    init(_ message: String) { self.message = message }
 }
 
 /// Asks for a new password.
@@ -80,19 +80,19 @@ enum PasswordPrompt {
     /// Prompts twice without echo on a terminal, and otherwise reads one line.
     static func read() throws(PasswdFailure) -> [UInt8] {
         guard isatty(STDIN_FILENO) == 1 else { return try checked(readLine(strippingNewline: true)) }
-        let first = try ask("New password: ")
-        guard try ask("Retype password: ") == first else { throw PasswdFailure("passwords differ; nothing was changed") }
+        let first = try prompt("New password: ")
+        guard try prompt("Retype password: ") == first else { throw PasswdFailure("passwords differ; nothing was changed") }
         return first
     }
 
-    private static func ask(_ question: String) throws(PasswdFailure) -> [UInt8] {
+    private static func prompt(_ label: String) throws(PasswdFailure) -> [UInt8] {
         var before = termios()
         guard tcgetattr(STDIN_FILENO, &before) == 0 else { throw PasswdFailure("cannot read terminal settings") }
-        var silent = before
-        silent.c_lflag &= ~tcflag_t(ECHO)
-        tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent)
+        var noEcho = before
+        noEcho.c_lflag &= ~tcflag_t(ECHO)
+        tcsetattr(STDIN_FILENO, TCSAFLUSH, &noEcho)
         defer { tcsetattr(STDIN_FILENO, TCSAFLUSH, &before) }
-        _ = question.withCString { Glibc.write(STDERR_FILENO, $0, strlen($0)) }
+        _ = label.withCString { Glibc.write(STDERR_FILENO, $0, strlen($0)) }
         let line = readLine(strippingNewline: true)
         Console.printError("")
         return try checked(line)
@@ -123,7 +123,7 @@ struct UsersFile {
         let real = HostEnvironment().identity(of: path)
         self.path = real
         do throws(FileReadError) {
-            let file = try FileContents(path: real, sizeMax: Self.sizeMax, isRegular: true)
+            let file = try FileContents(path: real, maxSize: Self.sizeMax, isRegular: true)
             bytes = file.bytes
             status = file.status
         } catch {

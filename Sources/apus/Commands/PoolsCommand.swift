@@ -16,10 +16,10 @@ struct PoolsCommand: ParsableCommand {
 
     func run() throws {
         if json {
-            Console.write(String(decoding: try admin.ask { try $0.get("/v1/pools") }, as: UTF8.self))
+            Console.write(String(decoding: try admin.withClient { try $0.get("/v1/pools") }, as: UTF8.self))
         } else {
-            let (pools, faults) = try admin.ask { try $0.poolsWithFaults() }
-            for line in ReportFormatter.pools(pools, faults: faults) { Console.print(line) }
+            let (pools, failures) = try admin.withClient { try $0.poolsWithErrors() }
+            for line in ReportFormatter.pools(pools, sourceErrors: failures) { Console.print(line) }
         }
     }
 }

@@ -26,9 +26,9 @@ struct PreparePodCommand: AsyncParsableCommand {
     var folder: String
 
     func run() async throws {
-        let server = Node.apiServer(of: KubernetesSource(listeners: []))
-        let path = KubernetesSource.accountFolder + "/namespace"
-        guard let file = try? FileContents(path: path, sizeMax: 256) else {
+        let server = Node.kubernetesClient(of: KubernetesSource(listeners: []))
+        let path = KubernetesSource.serviceAccountDirectory + "/namespace"
+        guard let file = try? FileContents(path: path, maxSize: 256) else {
             Console.printError("error: \(path) cannot be read; run this in a pod that has a service account")
             throw ExitStatus.failed
         }
@@ -39,7 +39,7 @@ struct PreparePodCommand: AsyncParsableCommand {
             try FileOperations.replace("\(folder)/cluster.key", with: keys, isPrivate: true)
             try FileOperations.replace("\(folder)/pod.yaml", with: Array(settings.utf8))
         } catch {
-            let reason = (error as? APIFailure).map { "the API server \($0.text)" } ?? "\(folder): \(error)"
+            let reason = (error as? APIFailure).map { "the API server \($0.message)" } ?? "\(folder): \(error)"
             Console.printError("error: \(reason)")
             throw ExitStatus.failed
         }

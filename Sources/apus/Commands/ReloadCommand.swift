@@ -31,18 +31,18 @@ struct ReloadCommand: ParsableCommand {
 
     func run() throws {
         let client = try admin.client(instance: instance, timeout: Self.timeout)
-        let answer: AdminClient.ReloadResponse
+        let response: AdminClient.ReloadResponse
         do {
-            answer = try client.reload()
+            response = try client.reload()
         } catch {
             if case .unreachable = error, let pid, kill(pid, SIGHUP) == 0 { return }
             Console.printError("apus: \(error)")
             if case .unreachable = error { throw ExitStatus.unreachable }
             throw ExitStatus.failed
         }
-        switch answer {
+        switch response {
         case .applied(let status): Console.print("\(status.name): reloaded")
-        case .refused(let reasons):
+        case .rejected(let reasons):
             for reason in reasons { Console.printError(reason) }
             throw ExitStatus.badConfiguration
         }

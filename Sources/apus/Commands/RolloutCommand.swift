@@ -40,10 +40,10 @@ struct RolloutCommand: ParsableCommand {
         var note = ""
 
         func run() throws {
-            let (wish, bundle) = (
+            let (options, bundle) = (
                 try Rollout.Options(watch: watch, requests: requests, note: note), try ConfigurationBundle.gather(file)
             )
-            let report = try admin.ask(timeout: timeout) { try $0.rollOut(.bundle($0.send(bundle)), wish) }
+            let report = try admin.withClient(timeout: timeout) { try $0.rollOut(.bundle($0.send(bundle)), options) }
             guard try RolloutProgress(admin: admin).follow(report) == "done" else { throw ExitStatus.failed }
         }
     }
@@ -64,8 +64,8 @@ struct RolloutCommand: ParsableCommand {
         var note = ""
 
         func run() throws {
-            let wish = try Rollout.Options(watch: "0s", requests: 0, note: note)
-            let report = try admin.ask(timeout: timeout) { try $0.rollOut(.earlier(number), wish) }
+            let options = try Rollout.Options(watch: "0s", requests: 0, note: note)
+            let report = try admin.withClient(timeout: timeout) { try $0.rollOut(.rollback(number), options) }
             let hasEndedOne =
                 number == nil
                 && report.rollouts.first { $0.id == report.id }?.reasons?.first?.hasPrefix("taken back") == true
@@ -90,9 +90,9 @@ struct RolloutCommand: ParsableCommand {
         func run() throws {
             let path = AdminClient.rolloutsPath
             guard !json else {
-                return Console.write(String(decoding: try admin.ask { try $0.get(path) }, as: UTF8.self))
+                return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self))
             }
-            let report = try admin.ask { try $0.read(RolloutsDocument.self, at: path) }
+            let report = try admin.withClient { try $0.read(RolloutsDocument.self, at: path) }
             for line in ReportFormatter.rollouts(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
         }
     }
@@ -113,22 +113,22 @@ struct RolloutCommand: ParsableCommand {
         var file: String?
 
         func run() throws {
-            let files = try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
+            let files = try admin.withClient(timeout: timeout) { try $0.bundle(number) }.files
             guard let shown = files.first(where: { file == nil || $0.path == file }) else {
                 Console.printError(
-                    TextSanitizer.of("apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))")
+                    TextSanitizer.sanitize("apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))")
                 )
                 throw ExitStatus.failed
             }
             let text = String(decoding: shown.bytes, as: UTF8.self)
             Console.write(
                 Console.isTerminal
-                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map { TextSanitizer.of(String($0)) }
+                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map { TextSanitizer.sanitize(String($0)) }
                         .joined(separator: "\n") : text
             )
             if file == nil, files.count > 1 {
                 Console.printError(
-                    TextSanitizer.of("apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))")
+                    TextSanitizer.sanitize("apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))")
                 )
             }
         }
@@ -156,13 +156,13 @@ struct RolloutCommand: ParsableCommand {
         func run() throws {
             var names = versions
             if names.count < 2 {
-                let report = try admin.ask { try $0.read(RolloutsDocument.self, at: AdminClient.rolloutsPath) }
+                let report = try admin.withClient { try $0.read(RolloutsDocument.self, at: AdminClient.rolloutsPath) }
                 let base = report.rollouts.first { $0.number == report.settled }?.base
                 names = (names.isEmpty ? [base, report.settled] : [report.settled]).map { "\($0 ?? 0)" } + names
             }
             let both = try names.map { name -> [ConfigurationBundle.File] in
                 guard let number = Int(name) else { return try ConfigurationBundle.gather(name).files }
-                return number == 0 ? [] : try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
+                return number == 0 ? [] : try admin.withClient(timeout: timeout) { try $0.bundle(number) }.files
             }
             // The main files are compared even if their names differ.
             let paths = Set(both.flatMap { $0.dropFirst().map(\.path) }).sorted()
@@ -172,7 +172,7 @@ struct RolloutCommand: ParsableCommand {
                 let hunks = UnifiedDiff.lines(from: pair[0]?.bytes ?? [], to: pair[1]?.bytes ?? [])
                 let titles = [("---", 0), ("+++", 1)].map { "\($0) \(pair[$1]?.path ?? "/dev/null") (\(names[$1]))" }
                 for line in hunks.isEmpty ? [] : titles + hunks {
-                    Console.print(Console.isTerminal ? TextSanitizer.of(line) : line)
+                    Console.print(Console.isTerminal ? TextSanitizer.sanitize(line) : line)
                 }
             }
         }
@@ -182,10 +182,10 @@ struct RolloutCommand: ParsableCommand {
 extension ConfigurationBundle {
     /// Bundles a file and its dependencies, or prints the error and exits with 1.
     fileprivate static func gather(_ path: String) throws -> Self {
-        do throws(Fault) {
+        do throws(BundleError) {
             return try Self(path: path, in: HostEnvironment(sizeMax: limits.size))
         } catch {
-            Console.printError(TextSanitizer.of("apus: \(error.text)"))
+            Console.printError(TextSanitizer.sanitize("apus: \(error.message)"))
             throw ExitStatus.failed
         }
     }
@@ -198,9 +198,9 @@ extension Rollout.Options {
             throw ValidationError("--watch must be a duration such as 30s, up to 1h, got \(watch)")
         }
         self.init()
-        (self.watch, self.requests, self.note) = (time.nanoseconds / 1_000_000, requests, note)
+        (self.observationTime, self.requestsMin, self.note) = (time.nanoseconds / 1_000_000, requests, note)
         let variables: [String] = ["SUDO_USER", "GITHUB_ACTOR", "GITLAB_USER_LOGIN", "USER"]
         let names = variables.compactMap { HostEnvironment().variable($0) }
-        by = names.first ?? getpwuid(getuid()).map { String(cString: $0.pointee.pw_name) } ?? "user \(getuid())"
+        author = names.first ?? getpwuid(getuid()).map { String(cString: $0.pointee.pw_name) } ?? "user \(getuid())"
     }
 }

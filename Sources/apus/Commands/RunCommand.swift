@@ -26,20 +26,20 @@ struct RunCommand: AsyncParsableCommand {
         do {
             try await start(clients)
         } catch {
-            clients.refuse()
+            clients.rejectAll()
             throw error
         }
     }
 
     private func start(_ clients: BacklogRejector) async throws {
         let configuration = try file.load()
-        if let instance, let max = configuration.operatorInstanceMax, instance > max {
+        if let instance, let max = configuration.maxAdminInstance, instance > max {
             throw ValidationError("--instance \(instance) would move the port of admin or metrics beyond 65535")
         }
-        if let instance, let max = configuration.cluster?.instanceMax, instance > max {
+        if let instance, let max = configuration.cluster?.maxInstance, instance > max {
             throw ValidationError("--instance \(instance) would move the cluster's port beyond 65535")
         }
-        try await Self.run(configuration, instance: instance, file: file, started: { clients.forget() })
+        try await Self.run(configuration, instance: instance, file: file, started: { clients.releaseSockets() })
     }
 
     /// Runs a node until it stops.
@@ -62,10 +62,10 @@ struct RunCommand: AsyncParsableCommand {
             try ConfigurationFile.load(path: path, on: host, adding: part) { logger.warning("\($0)") }
         }
         for error in shared.errors { logger.error("\(error)") }
-        let containers = await Node.firstContainers(for: shared.first, of: Node.containers)
+        let containers = await Node.initialContainers(for: shared.initial, of: Node.containers)
         do {
             let node = try Node(
-                configuration: shared.first,
+                configuration: shared.initial,
                 instance: instance,
                 logger: logger,
                 adding: containers,
@@ -77,9 +77,9 @@ struct RunCommand: AsyncParsableCommand {
             let start = Task { if (try? await node.untilStarted()) != nil { started() } }
             defer { start.cancel() }
             try await node.run()
-            await Node.endLog()
+            await Node.flushLog()
         } catch {
-            await Node.endLog("apus: \(error)")
+            await Node.flushLog("apus: \(error)")
             throw ExitStatus.failed
         }
     }

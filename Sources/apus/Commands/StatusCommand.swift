@@ -13,9 +13,9 @@ struct StatusCommand: ParsableCommand {
 
     func run() throws {
         if json {
-            Console.write(String(decoding: try admin.ask { try $0.get("/v1/status") }, as: UTF8.self))
+            Console.write(String(decoding: try admin.withClient { try $0.get("/v1/status") }, as: UTF8.self))
         } else {
-            for line in ReportFormatter.status(try admin.ask { try $0.status() }) {
+            for line in ReportFormatter.status(try admin.withClient { try $0.status() }) {
                 Console.print(line)
             }
         }

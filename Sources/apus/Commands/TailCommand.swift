@@ -12,7 +12,7 @@ struct TailCommand: ParsableCommand {
         abstract: "Stream completed requests from all nodes."
     )
 
-    private static let pause: useconds_t = 500_000
+    private static let pollInterval: useconds_t = 500_000
 
     @OptionGroup var admin: AdminOption
 
@@ -44,30 +44,30 @@ struct TailCommand: ParsableCommand {
     }
 
     func run() throws {
-        let question = AdminClient.requestsPath([
+        let requestPath = AdminClient.requestsPath([
             "watch": "\(UInt64.random(in: 1 ... .max))", "pool": pool, "status": status, "path": path, "client": client,
             "slower": slower,
         ])
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         var missing: [String] = []
         while true {
-            let sample = try admin.ask { try $0.read(RequestSample.self, at: question) }
+            let sample = try admin.withClient { try $0.read(RequestSample.self, at: requestPath) }
             for request in sample.requests {
                 let line = json ? String(ReportFormatter.json(of: request).dropLast()) : ReportFormatter.line(of: request)
-                guard Console.deliver(line) else { return }
+                guard Console.printChecked(line) else { return }
             }
             if sample.matched > sample.requests.count {
                 Console.printError("apus: sampled: \(sample.requests.count) of \(sample.matched) requests shown")
             }
             if sample.missing != missing, !sample.missing.isEmpty {
-                let names = TextSanitizer.of(sample.missing.joined(separator: ", "))
+                let names = TextSanitizer.sanitize(sample.missing.joined(separator: ", "))
                 Console.printError(
                     "apus: missing requests from \(names): unresponsive, on an earlier release, or no cluster key"
                 )
             }
             missing = sample.missing
             guard end.map({ .now < $0 }) ?? true else { return }
-            usleep(Self.pause)
+            usleep(Self.pollInterval)
         }
     }
 }

@@ -34,7 +34,7 @@ struct TopCommand: ParsableCommand {
     func run() throws {
         var source = TopDataSource()
         // The first request must succeed, or there is nothing to show.
-        let first = try admin.ask { try source.read($0) }
+        let first = try admin.withClient { try source.read($0) }
         if once || !Console.isTerminal {
             try printViews(first, source)
         } else {
@@ -54,7 +54,7 @@ struct TopCommand: ParsableCommand {
             guard !once, end.map({ .now < $0 }) ?? true else { return }
             _ = Self.sleep(until: .now + Self.interval)
             Console.print("")
-            now = try admin.ask { try source.read($0) }
+            now = try admin.withClient { try source.read($0) }
         }
     }
 
@@ -81,7 +81,7 @@ struct TopCommand: ParsableCommand {
     ///
     /// Returns false if interrupted.
     private static func sleep(until end: ContinuousClock.Instant) -> Bool {
-        while !Interrupt.isRequested, !Screen.isLeaveWanted {
+        while !Interrupt.isRequested, !Screen.isQuitRequested {
             let rest = end - .now
             guard rest > .zero else { return true }
             usleep(UInt32(min(rest / .microseconds(1), 50_000)) + 1)

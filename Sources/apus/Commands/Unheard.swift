@@ -14,27 +14,27 @@ struct UnreachableMembers: Equatable {
     /// Seconds after which an unreachable member is presumed gone.
     ///
     /// Dead members are remembered for a day, and scripts must not fail for that long.
-    static let lately = 600.0
+    static let presumedGoneSeconds = 600.0
     /// The largest cluster in which every member sends its load to every other several times a second.
-    private static let talkativeMax = 64
+    private static let fullMeshSizeMax = 64
     /// Seconds to wait for a member that has sent nothing since the override.
     ///
     /// By then an unreachable one has been detected.
-    private static let patience = 10.0
+    private static let silenceTimeout = 10.0
     /// The maximum number of members named in one message.
     private static let namesMax = 5
 
     /// Recently lost members, which may still be serving with stale state.
     private(set) var recent: [Member] = []
     /// Long-lost members, which have most likely stopped serving.
-    private(set) var old: [Member] = []
+    private(set) var presumedGone: [Member] = []
     /// Members that may be unreachable, which will be known within seconds.
-    private(set) var doubtful: [String] = []
+    private(set) var suspected: [String] = []
     /// The reason the queried node is itself isolated, if it is.
     private(set) var isolation: String?
 
     /// No member is unreachable.
-    static let nobody = UnreachableMembers()
+    static let empty = UnreachableMembers()
 
     private init() {}
 
@@ -46,7 +46,7 @@ struct UnreachableMembers: Equatable {
     ///   - seconds: The time since the override, to detect members that have been silent since. Nil skips that check.
     init(_ members: [MemberReport], _ status: StatusReport, since seconds: Double? = nil) {
         guard let cluster = status.cluster else { return }
-        guard members.contains(where: \.isOwn) else {
+        guard members.contains(where: \.isLocal) else {
             isolation =
                 "\(status.name) is not a cluster member now: it is starting or has a name conflict (see its log)"
             return
@@ -60,9 +60,9 @@ struct UnreachableMembers: Equatable {
                     seconds: [member.goneSeconds, member.ageSeconds].compactMap { $0 }.max()
                 )
                 // The time is unknown if the queried node started after the member died, or runs an older release.
-                if let seconds = one.seconds, seconds < Self.lately { recent.append(one) } else { old.append(one) }
-            case .suspect: doubtful.append(member.name)
-            case .alive: if Self.isSilent(member, of: members.count, since: seconds) { doubtful.append(member.name) }
+                if let seconds = one.seconds, seconds < Self.presumedGoneSeconds { recent.append(one) } else { presumedGone.append(one) }
+            case .suspect: suspected.append(member.name)
+            case .alive: if Self.isSilent(member, of: members.count, since: seconds) { suspected.append(member.name) }
             case .left: break
             }
         }
@@ -70,12 +70,12 @@ struct UnreachableMembers: Equatable {
         guard cluster.cutOff == true, members.count == 1 else { return }
         // The node has reached no other member since it started.
         let others = Member(name: nil, seconds: status.uptimeSeconds)
-        if status.uptimeSeconds < Self.lately { recent.append(others) } else { old.append(others) }
+        if status.uptimeSeconds < Self.presumedGoneSeconds { recent.append(others) } else { presumedGone.append(others) }
     }
 
     /// Whether a member still considered alive may have just been cut off.
     private static func isSilent(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
-        guard let seconds, seconds < patience, count <= talkativeMax, !member.isOwn, !member.tcpOnly else {
+        guard let seconds, seconds < silenceTimeout, count <= fullMeshSizeMax, !member.isLocal, !member.tcpOnly else {
             return false
         }
         return member.ageSeconds.map { $0 > seconds } ?? true
@@ -86,16 +86,16 @@ struct UnreachableMembers: Equatable {
         if let isolation { return ["\(isolation); no other node was notified"] }
         var lines: [String] = []
         if !recent.isEmpty { lines.append("not notified: \(Self.text(recent)). \(Self.remedy(recent))") }
-        if !doubtful.isEmpty {
-            let names = doubtful.prefix(Self.namesMax).joined(separator: ", ")
+        if !suspected.isEmpty {
+            let names = suspected.prefix(Self.namesMax).joined(separator: ", ")
             lines.append("possibly not notified: \(names). No recent response; check apus members")
         }
-        return lines + warningOfOld
+        return lines + presumedGoneWarnings
     }
 
     /// The warning about members that are presumed gone.
-    var warningOfOld: [String] {
-        old.isEmpty ? [] : ["not notified, presumed gone: \(Self.text(old)). \(Self.remedy(old))"]
+    var presumedGoneWarnings: [String] {
+        presumedGone.isEmpty ? [] : ["not notified, presumed gone: \(Self.text(presumedGone)). \(Self.remedy(presumedGone))"]
     }
 
     /// The reason a drain cannot be confirmed cluster-wide, if any.
@@ -124,12 +124,12 @@ struct UnreachableMembers: Equatable {
 
 extension AdminOption {
     /// Queries the node for the members that an override made `time` ago has not reached.
-    func unheard(since time: Duration) throws -> UnreachableMembers {
-        try ask { UnreachableMembers(try $0.members(), try $0.status(), since: time / .seconds(1)) }
+    func unreachableMembers(since time: Duration) throws -> UnreachableMembers {
+        try withClient { UnreachableMembers(try $0.members(), try $0.status(), since: time / .seconds(1)) }
     }
 
     /// Warns on stderr about members that the latest override has not reached, without failing the command.
-    func warnOfUnheard() {
+    func warnOfUnreachableMembers() {
         guard let client = try? client(), let members = try? client.members(), let status = try? client.status() else {
             return
         }

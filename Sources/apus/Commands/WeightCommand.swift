@@ -45,12 +45,12 @@ struct WeightCommand: ParsableCommand {
             backend: target.backend,
             change: .weight(weight),
             expires: expires?.duration,
-            isKept: keep
+            survivesRemoval: keep
         )
-        let answer = try admin.ask { try $0.send(command) }
-        Console.print("\(target): \(answer.backend.map { "weight \($0.weight)" } ?? "no such backend now")")
-        answer.tellEnd()
-        answer.warnIfNotKept()
-        admin.warnOfUnheard()
+        let response = try admin.withClient { try $0.send(command) }
+        Console.print("\(target): \(response.backend.map { "weight \($0.weight)" } ?? "no such backend now")")
+        response.printLifetimeNote()
+        response.warnIfNotPersisted()
+        admin.warnOfUnreachableMembers()
     }
 }

@@ -5,7 +5,7 @@ extension HostEnvironment {
     /// Reads a /proc file, whose size is unknown in advance.
     ///
     /// Returns an empty string if access is denied.
-    static func kernelText(of path: String) -> String {
+    static func procFileContents(of path: String) -> String {
         guard let file = fopen(path, "re") else { return "" }
         defer { fclose(file) }
         var bytes: [UInt8] = []
@@ -16,12 +16,12 @@ extension HostEnvironment {
 
     /// Whether a process runs Apus, possibly under this executable's custom name.
     static func isNode(_ process: Int) -> Bool {
-        let name = self.kernelText(of: "/proc/\(process)/comm")
-        return name == "apus\n" || name == self.kernelText(of: "/proc/self/comm")
+        let name = self.procFileContents(of: "/proc/\(process)/comm")
+        return name == "apus\n" || name == self.procFileContents(of: "/proc/self/comm")
     }
 
     /// Returns the target of a descriptor link, such as `socket:[123]`, or nil if access is denied.
-    static func link(_ path: String) -> String? {
+    static func readLink(_ path: String) -> String? {
         var buffer = [CChar](repeating: 0, count: 64)
         let count = readlink(path, &buffer, buffer.count)
         return count > 0 ? String(decoding: buffer.prefix(count).map(UInt8.init(bitPattern:)), as: UTF8.self) : nil

@@ -11,11 +11,11 @@ struct PortConflictChecker {
     let isStrict: Bool
 
     /// Returns the problem that prevents binding, if any.
-    func obstacle(at address: Endpoint, for use: HostInfo.AddressUse) -> FileProblem? {
+    func conflict(at address: Endpoint, for use: HostInfo.AddressUse) -> FileProblem? {
         guard case .ip(let host, let port) = address else { return nil }
         if use == .systemd {
             // Skip holders that this user cannot see, since one of them may be systemd.
-            let others = PortHolder.all(of: port, isUDP: false).filter { $0.isSeen && !$0.isSystemd }
+            let others = PortHolder.all(of: port, isUDP: false).filter { $0.isVisible && !$0.isSystemd }
             return others.first { !$0.runs(self.file) }.map { self.problem($0.text) }
         }
         switch Self.bind(host, port, isUDP: use == .udp) {

@@ -7,7 +7,7 @@ struct PortHolder {
     private var name = ""
     private var user: uid_t
 
-    var isSeen: Bool { self.process != nil }
+    var isVisible: Bool { self.process != nil }
     /// Whether the holder is systemd, which listens on behalf of services.
     var isSystemd: Bool { self.process == 1 }
 
@@ -23,13 +23,13 @@ struct PortHolder {
         guard let process else { return getpwnam("apus")?.pointee.pw_uid == self.user }
         guard HostEnvironment.isNode(process) else { return false }
         let host = HostEnvironment()
-        let folder = host.identity(of: "/proc/\(process)/cwd")
+        let directory = host.identity(of: "/proc/\(process)/cwd")
         // Skip the program name and `run`, leaving options, their values and possibly the file.
-        let words = HostEnvironment.kernelText(of: "/proc/\(process)/cmdline").split(separator: "\0").dropFirst(2)
+        let words = HostEnvironment.procFileContents(of: "/proc/\(process)/cmdline").split(separator: "\0").dropFirst(2)
             .map { $0.split(separator: "=", maxSplits: 1).last.map(String.init) ?? "" }
-        let files = words.map { $0.hasPrefix("/") ? $0 : "\(folder)/\($0)" }.filter(Self.isFile)
+        let files = words.map { $0.hasPrefix("/") ? $0 : "\(directory)/\($0)" }.filter(Self.isFile)
         let wanted = host.identity(of: file)
-        return files.isEmpty ? file == ConfigurationFile.standard : files.contains { host.identity(of: $0) == wanted }
+        return files.isEmpty ? file == ConfigurationFile.defaultPath : files.contains { host.identity(of: $0) == wanted }
     }
 
     private static func isFile(_ path: String) -> Bool {
@@ -52,7 +52,7 @@ struct PortHolder {
             let sockets = Set(Self.links(in: path)).intersection(owners.keys)
             guard let socket = sockets.first, let user = owners[socket] else { continue }
             seen.formUnion(sockets)
-            let name = HostEnvironment.kernelText(of: "/proc/\(process)/comm").filter { !$0.isNewline }
+            let name = HostEnvironment.procFileContents(of: "/proc/\(process)/comm").filter { !$0.isNewline }
             holders.append(Self(process: process, name: name, user: user))
         }
         // With socket activation both systemd (PID 1) and the node hold the socket, so report only the node.
@@ -64,7 +64,7 @@ struct PortHolder {
     private static func sockets(of port: Int, isUDP: Bool) -> [String: uid_t] {
         var owners: [String: uid_t] = [:]
         for table in isUDP ? ["udp", "udp6"] : ["tcp", "tcp6"] {
-            for line in HostEnvironment.kernelText(of: "/proc/net/\(table)").split(separator: "\n").dropFirst() {
+            for line in HostEnvironment.procFileContents(of: "/proc/net/\(table)").split(separator: "\n").dropFirst() {
                 let words = line.split(separator: " ")
                 guard words.count > 9, words[3] == (isUDP ? "07" : "0A"), let user = uid_t(words[7]),
                     words[1].split(separator: ":").last.flatMap({ Int($0, radix: 16) }) == port
@@ -75,7 +75,7 @@ struct PortHolder {
         return owners
     }
 
-    private static func links(in folder: String) -> [String] {
-        HostEnvironment().paths(matching: "\(folder)/*").compactMap { HostEnvironment.link($0) }
+    private static func links(in directory: String) -> [String] {
+        HostEnvironment().paths(matching: "\(directory)/*").compactMap { HostEnvironment.readLink($0) }
     }
 }

@@ -7,12 +7,12 @@ import Synchronization
 /// before it exits, and systemd soon starts another.
 final class BacklogRejector: Sendable {
     /// How long to wait for clients to start sending a request, in milliseconds.
-    private static let patience: CInt = 200
+    private static let requestTimeout: CInt = 200
     /// The number of clients accepted per batch.
-    private static let countMax = 512
+    private static let batchSize = 512
     /// Seconds after which an instance counts as serving instead of starting.
     private static let startTime = 5.0
-    private static let answer = Array(
+    private static let response = Array(
         """
         HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain\r\nContent-Length: 23\r\nRetry-After: 5\r\n\
         Connection: close\r\n\r\nno instance can start\r\n
@@ -39,10 +39,10 @@ final class BacklogRejector: Sendable {
         self.sockets = Mutex(listening)
     }
 
-    deinit { self.forget() }
+    deinit { self.releaseSockets() }
 
     /// Closes the duplicates, which are not needed once the node is serving.
-    func forget() {
+    func releaseSockets() {
         self.sockets.withLock { sockets in
             for socket in sockets { close(socket) }
             sockets = []
@@ -50,65 +50,65 @@ final class BacklogRejector: Sendable {
     }
 
     /// Sends 503 to queued HTTP clients and disconnects the others, unless another instance serves the sockets.
-    func refuse() {
-        defer { self.forget() }
+    func rejectAll() {
+        defer { self.releaseSockets() }
         let sockets = self.sockets.withLock { $0 }
         guard !sockets.isEmpty, !Self.areServedElsewhere(sockets) else { return }
         for socket in sockets {
             _ = fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) | O_NONBLOCK)
-            while case let clients = Self.accept(from: socket), !clients.isEmpty { Self.answer(clients) }
+            while case let clients = Self.accept(from: socket), !clients.isEmpty { Self.respond(clients) }
         }
     }
 
     private static func accept(from socket: CInt) -> [CInt] {
         var clients: [CInt] = []
-        while clients.count < Self.countMax {
+        while clients.count < Self.batchSize {
             let client = Glibc.accept(socket, nil, nil)
             if client >= 0 { clients.append(client) } else if errno != ECONNABORTED && errno != EINTR { break }
         }
         return clients
     }
 
-    private static func answer(_ clients: [CInt]) {
-        let end = ContinuousClock.now + .milliseconds(Int(Self.patience))
+    private static func respond(_ clients: [CInt]) {
+        let end = ContinuousClock.now + .milliseconds(Int(Self.requestTimeout))
         var waiting = clients.map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
         while !waiting.isEmpty {
             let rest = (end - .now) / .milliseconds(1)
             guard rest > 0, poll(&waiting, nfds_t(waiting.count), CInt(rest) + 1) > 0 else { break }
-            for ready in waiting where ready.revents != 0 { Self.answer(ready.fd) }
+            for ready in waiting where ready.revents != 0 { Self.respond(ready.fd) }
             waiting.removeAll { $0.revents != 0 }
         }
         for client in clients { close(client) }
     }
 
-    private static func answer(_ client: CInt) {
+    private static func respond(_ client: CInt) {
         var buffer = [UInt8](repeating: 0, count: 65_536)
         let count = recv(client, &buffer, buffer.count, 0)
         // An HTTP method starts with an uppercase letter, and a TLS handshake does not.
         guard count > 0, (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(buffer[0]) else { return }
-        _ = send(client, Self.answer, Self.answer.count, CInt(MSG_NOSIGNAL))
+        _ = send(client, Self.response, Self.response.count, CInt(MSG_NOSIGNAL))
         shutdown(client, CInt(SHUT_WR))
     }
 
     /// Whether another instance that is past startup holds one of the sockets.
     private static func areServedElsewhere(_ sockets: [CInt]) -> Bool {
-        let own = Set(sockets.compactMap { HostEnvironment.link("/proc/self/fd/\($0)") })
+        let own = Set(sockets.compactMap { HostEnvironment.readLink("/proc/self/fd/\($0)") })
         let uptime = Self.words(of: "/proc/uptime").first.flatMap { Double($0) } ?? 0
-        return HostEnvironment().paths(matching: "/proc/[0-9]*/fd").contains { folder in
-            let process = folder.dropLast("/fd".count)
+        return HostEnvironment().paths(matching: "/proc/[0-9]*/fd").contains { directory in
+            let process = directory.dropLast("/fd".count)
             guard process != "/proc/\(getpid())", let number = Int(process.dropFirst("/proc/".count)),
                 HostEnvironment.isNode(number),
                 // The start time is the 20th field after the name, which is in parentheses and may contain spaces.
                 let start = Self.words(of: "\(process)/stat").dropFirst(21).first.flatMap({ Double($0) }),
                 uptime - start / Double(sysconf(CInt(_SC_CLK_TCK))) > Self.startTime
             else { return false }
-            return HostEnvironment().paths(matching: "\(folder)/*").contains { path in
-                HostEnvironment.link(path).map(own.contains) ?? false
+            return HostEnvironment().paths(matching: "\(directory)/*").contains { path in
+                HostEnvironment.readLink(path).map(own.contains) ?? false
             }
         }
     }
 
     private static func words(of path: String) -> [Substring] {
-        HostEnvironment.kernelText(of: path).split { $0 == " " || $0 == "\n" }
+        HostEnvironment.procFileContents(of: path).split { $0 == " " || $0 == "\n" }
     }
 }

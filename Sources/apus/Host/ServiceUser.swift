@@ -6,17 +6,17 @@ struct ServiceUser {
 
     let name: String
     /// The directories that systemd's sandboxing hides from the service.
-    let hiddenFolders: [String]
+    let hiddenDirectories: [String]
     private let user: uid_t
     private let group: gid_t
 
     /// Returns nil without systemd, or if the units name no existing user.
-    init?(in folders: [String] = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]) {
+    init?(in directories: [String] = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]) {
         guard access("/run/systemd/system", F_OK) == 0 else { return nil }
         let host = HostEnvironment()
-        let units = folders.filter { access("\($0)/\(Self.unit)", R_OK) == 0 }.suffix(1).map { "\($0)/\(Self.unit)" }
-        let additions = folders.flatMap { host.paths(matching: "\($0)/\(Self.unit).d/*.conf") }
-        let lines = (units + additions).compactMap { try? host.bytes(of: $0) }.flatMap { bytes in
+        let units = directories.filter { access("\($0)/\(Self.unit)", R_OK) == 0 }.suffix(1).map { "\($0)/\(Self.unit)" }
+        let dropIns = directories.flatMap { host.paths(matching: "\($0)/\(Self.unit).d/*.conf") }
+        let lines = (units + dropIns).compactMap { try? host.bytes(of: $0) }.flatMap { bytes in
             String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
         }
         func value(_ key: String) -> String {
@@ -26,7 +26,7 @@ struct ServiceUser {
         let name = value("User")
         guard !name.isEmpty, let entry = getpwnam(name) else { return nil }
         (self.name, self.user, self.group) = (name, entry.pointee.pw_uid, entry.pointee.pw_gid)
-        self.hiddenFolders =
+        self.hiddenDirectories =
             (isOn("ProtectHome") ? ["/home", "/root", "/run/user"] : [])
             + (isOn("PrivateTmp") ? ["/tmp", "/var/tmp"] : [])
     }
@@ -34,7 +34,7 @@ struct ServiceUser {
     /// Switches the effective user and groups, so that files and ports are checked with the service's permissions.
     ///
     /// - Returns: Whether the switch succeeded.
-    func act() -> Bool {
+    func impersonate() -> Bool {
         geteuid() == 0 && initgroups(self.name, self.group) == 0 && setegid(self.group) == 0 && seteuid(self.user) == 0
     }
 }

@@ -19,19 +19,19 @@ struct TopDataSource {
     mutating func read(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         do {
             let overview = try client.cluster()
-            top = overview.showsPeople == true ? try client.top(most: 5) : nil
+            top = overview.allowsClientData == true ? try client.top(most: 5) : nil
             return overview
-        } catch .refused(status: 404, _) {
-            return try readEarlier(client)
+        } catch .rejected(status: 404, _) {
+            return try readLegacy(client)
         }
     }
 
-    private mutating func readEarlier(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
+    private mutating func readLegacy(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         let status = try client.status()
         var overview = ClusterOverview()
         (overview.node, overview.cluster) = (status.name, status.cluster)
         overview.members = try client.members()
-        overview.older = overview.members.filter { $0.state == .alive && !$0.isOwn }.map(\.name)
+        overview.outdated = overview.members.filter { $0.state == .alive && !$0.isLocal }.map(\.name)
         let now = Snapshot(time: .now, pools: try client.pools())
         defer { before = now }
         overview.report.pools = now.pools.map { pool in

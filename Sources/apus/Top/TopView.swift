@@ -21,16 +21,16 @@ struct TopView {
         let living = now.members.count(where: \.isLiving)
         let name = now.cluster.map { "\($0.name), \(living) of \(now.members.count) nodes" } ?? now.node
         let traffic = now.report.traffic
-        let failed = Self.share(of: traffic)
+        let failed = Self.failureRate(of: traffic)
         var lines = [
             ScreenLine(
                 text: "\(name): \(Self.number(traffic.requestsPerSecond)) requests/s, \(failed) failed",
                 style: .heading
             )
         ]
-        lines += now.silent.map { ScreenLine(text: "\($0) is not responding: statistics missing", style: .alarm) }
-        if !now.older.isEmpty {
-            let names = now.older.joined(separator: ", ")
+        lines += now.unresponsive.map { ScreenLine(text: "\($0) is not responding: statistics missing", style: .alarm) }
+        if !now.outdated.isEmpty {
+            let names = now.outdated.joined(separator: ", ")
             lines += wrapped("no statistics from nodes on earlier releases: \(names)").map {
                 ScreenLine(text: $0, style: .warning)
             }
@@ -55,7 +55,7 @@ struct TopView {
                 let name = [ReportFormatter.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
                 let word = state == "yes" ? "ready" : state == "no" ? "not ready" : state
                 // Such a member's last report is not included in the totals.
-                let isMissing = !member.isLiving || now.silent.contains(member.name)
+                let isMissing = !member.isLiving || now.unresponsive.contains(member.name)
                 let rate = isMissing ? "-" : Self.number(member.requestsPerSecond)
                 let numbers = ["", rate, "", "", isMissing ? "-" : "\(member.inFlight)"]
                 return line(name, word, numbers, style: member.style)
@@ -69,7 +69,7 @@ struct TopView {
         return head
             + now.report.pools.flatMap { pool in
                 let up = pool.backends.count { $0.state == .up }
-                let own = line(
+                let row = line(
                     pool.name,
                     "\(up)/\(pool.backends.count) up",
                     [""] + Self.numbers(pool.traffic),
@@ -78,7 +78,7 @@ struct TopView {
                 let waiting =
                     pool.waiting == 0
                     ? [] : [ScreenLine(text: "    \(pool.waiting) waiting for a backend", style: .warning)]
-                return own + waiting + pool.backends.flatMap(backendLines)
+                return row + waiting + pool.backends.flatMap(backendLines)
             }
     }
 
@@ -86,14 +86,14 @@ struct TopView {
         let weight =
             backend.weight == backend.configuredWeight
             ? "\(backend.weight)" : "\(backend.weight)(\(backend.configuredWeight))"
-        let own = line(
+        let row = line(
             "  " + backend.name,
             backend.state.rawValue,
             [weight] + Self.numbers(backend.traffic),
             style: backend.state.style
         )
-        guard let cause = ReportFormatter.cause(of: backend) else { return own }
-        return own + wrapped("    \(cause)").map { ScreenLine(text: $0, style: .alarm) }
+        guard let cause = ReportFormatter.downReason(of: backend) else { return row }
+        return row + wrapped("    \(cause)").map { ScreenLine(text: $0, style: .alarm) }
     }
 
     // MARK: Lines
@@ -108,7 +108,7 @@ struct TopView {
     ///
     /// A name that exceeds its column goes on a separate line.
     private func line(_ name: String, _ state: String, _ numbers: [String], style: ScreenLine.Style) -> [ScreenLine] {
-        let name = TextSanitizer.of(name)
+        let name = TextSanitizer.sanitize(name)
         let isLong = name.count > nameWidth
         var text = Self.padded(isLong ? "" : name, to: nameWidth) + "  " + Self.padded(state, to: Self.stateWidth)
         for (number, width) in zip(numbers, Self.widths) { text += " " + Self.padded(number, left: width) }
@@ -120,7 +120,7 @@ struct TopView {
 
     /// Wraps text to the terminal width, keeping its indentation.
     private func wrapped(_ text: String) -> [String] {
-        let text = TextSanitizer.of(text)
+        let text = TextSanitizer.sanitize(text)
         let indent = String(text.prefix { $0 == " " })
         var rest = text[...]
         var lines: [String] = []
@@ -145,7 +145,7 @@ struct TopView {
     // MARK: Numbers
 
     private static func numbers(_ traffic: TrafficStats) -> [String] {
-        [number(traffic.requestsPerSecond), share(of: traffic), duration(traffic.slowest), "\(traffic.inFlight)"]
+        [number(traffic.requestsPerSecond), failureRate(of: traffic), duration(traffic.p99), "\(traffic.inFlight)"]
     }
 
     /// Formats a rate in at most six characters.
@@ -160,7 +160,7 @@ struct TopView {
     }
 
     /// Formats the percentage of failed requests.
-    private static func share(of traffic: TrafficStats) -> String {
+    private static func failureRate(of traffic: TrafficStats) -> String {
         guard traffic.failures > 0 else { return "0%" }
         guard traffic.requests > 0 else { return "-" }
         // Use the same rates as the dashboard, so that both round identically.

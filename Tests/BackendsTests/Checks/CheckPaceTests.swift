@@ -25,7 +25,7 @@ import Testing
         let backend = SharedBackend(Sample.backend("a", endpoint))
         return HealthChecker(
             eventLoop: self.eventLoop,
-            pace: pace,
+            scheduler: pace,
             backend: backend,
             check: check,
             seed: 1,
@@ -33,7 +33,7 @@ import Testing
         )
     }
 
-    @Test func checks_that_are_all_due_at_once_leave_time_for_others() async throws {
+    @Test func simultaneously_due_checks_do_not_starve_other_tasks() async throws {
         let count = 2_000
         let port = try RefusingPort()
         defer { withExtendedLifetime(port) {} }
@@ -79,7 +79,7 @@ import Testing
             checker.start()
             checker.checkNow()
             // Another check's deadline is missed, and then this one fires on time.
-            pace.served(due: 0, now: .max)
+            pace.recordDeadline(due: 0, now: .max)
             checker.deadlineReached(now: 0)
             #expect(failures.isEmpty)
             if isOver {
@@ -90,7 +90,7 @@ import Testing
         }.get()
     }
 
-    @Test func an_answer_that_came_in_time_counts_if_it_is_read_behind_the_deadline() async throws {
+    @Test func a_timely_response_counts_even_if_read_after_the_deadline() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
         // The test fails, and does not hang, when no connection or no request comes: accepted sockets have the same timeout.
@@ -107,12 +107,12 @@ import Testing
             let peer = accept(listener.descriptor, nil, nil)
             defer { close(peer) }
             try #require(peer >= 0)
-            pace.sockets.serve()
+            pace.sockets.poll()
             var request = [UInt8](repeating: 0, count: 1_000)
             try #require(recv(peer, &request, request.count, 0) > 0)
             #expect(request.starts(with: "GET / HTTP/1.1\r\n".utf8))
-            let answer = "HTTP/1.1 200 OK\r\n\r\n"
-            try #require(send(peer, answer, answer.utf8.count, CInt(MSG_NOSIGNAL)) == answer.utf8.count)
+            let response = "HTTP/1.1 200 OK\r\n\r\n"
+            try #require(send(peer, response, response.utf8.count, CInt(MSG_NOSIGNAL)) == response.utf8.count)
             while StreamSocket.unacknowledgedBytes(peer) > 0 {}
             #expect(failures.isEmpty)
             checker.deadlineReached(now: 0)
@@ -138,8 +138,8 @@ import Testing
             let peer = try #require(try StreamSocket.accept(from: listener.descriptor))
             StreamSocket.resetOnClose(peer.socket)
             close(peer.socket)
-            while failures.isEmpty { pace.sockets.serve() }
-            #expect(failures == [isRequest ? .invalidAnswer : nil])
+            while failures.isEmpty { pace.sockets.poll() }
+            #expect(failures == [isRequest ? .invalidResponse : nil])
         }.get()
     }
 
@@ -149,9 +149,9 @@ import Testing
     func steps() {
         let now: UInt64 = 123_456_789_000
         let delays = [2_000, 2_003, 2_009].map { Duration.milliseconds($0) }
-        let times = Set(delays.map { $0 + HealthCheckScheduler.wait(after: $0, now: now) })
+        let times = Set(delays.map { $0 + HealthCheckScheduler.batchingDelay(after: $0, now: now) })
         #expect(times.count == 1)
-        #expect(delays.allSatisfy { HealthCheckScheduler.wait(after: $0, now: now) > .zero })
-        #expect(HealthCheckScheduler.wait(after: .milliseconds(999), now: now) == .zero)
+        #expect(delays.allSatisfy { HealthCheckScheduler.batchingDelay(after: $0, now: now) > .zero })
+        #expect(HealthCheckScheduler.batchingDelay(after: .milliseconds(999), now: now) == .zero)
     }
 }

@@ -26,52 +26,52 @@ import Testing
         return closing ? response.ended() : .incomplete
     }
 
-    private static let missing = HealthCheckResponseReader.Outcome.wrong("status 200, but not the expected body")
+    private static let missing = HealthCheckResponseReader.Outcome.invalid("status 200, but not the expected body")
 
     @Test(arguments: [
         "Content-Length: 9\r\n\r\nall fine!", "Transfer-Encoding: chunked\r\n\r\n6\r\nall fi\r\n3\r\nne!\r\n0\r\n\r\n",
         "Content-Length: 900\r\n\r\nfine and more to come", "\r\nfine",
     ])
-    func a_text_is_found_whatever_the_framing_and_the_pieces(rest: String) throws {
-        let answer = "HTTP/1.1 200 OK\r\n\(rest)"
-        #expect(try self.outcome(of: [answer]) == .status(200))
-        #expect(try self.outcome(of: answer.unicodeScalars.map(String.init)) == .status(200))
+    func expected_text_is_found_with_any_framing_and_split(rest: String) throws {
+        let response = "HTTP/1.1 200 OK\r\n\(rest)"
+        #expect(try self.outcome(of: [response]) == .status(200))
+        #expect(try self.outcome(of: response.unicodeScalars.map(String.init)) == .status(200))
     }
 
     @Test(arguments: [
         "Content-Length: 4\r\n\r\nFINE", "Content-Length: 0\r\n\r\n",
         "Transfer-Encoding: chunked\r\n\r\n3\r\nfin\r\n0\r\n\r\n",
     ])
-    func a_body_without_it_is_wrong_when_it_is_complete(rest: String) throws {
-        let answer = "HTTP/1.1 200 OK\r\n\(rest)"
-        #expect(try self.outcome(of: [answer]) == Self.missing)
-        #expect(try self.outcome(of: answer.unicodeScalars.map(String.init)) == Self.missing)
+    func a_complete_body_without_the_text_fails(rest: String) throws {
+        let response = "HTTP/1.1 200 OK\r\n\(rest)"
+        #expect(try self.outcome(of: [response]) == Self.missing)
+        #expect(try self.outcome(of: response.unicodeScalars.map(String.init)) == Self.missing)
     }
 
-    @Test func the_end_of_the_connection_ends_a_body_that_has_no_other() throws {
+    @Test func eof_ends_a_close_delimited_body() throws {
         #expect(try self.outcome(of: ["HTTP/1.1 200 OK\r\n\r\nfin"]) == .incomplete)
         #expect(try self.outcome(of: ["HTTP/1.1 200 OK\r\n\r\nfin"], closing: true) == Self.missing)
         let cut = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nfin"
-        #expect(try self.outcome(of: [cut], closing: true) == .wrong(nil))
+        #expect(try self.outcome(of: [cut], closing: true) == .invalid(nil))
     }
 
-    @Test func an_expression_sees_the_whole_body() throws {
-        let answer = "HTTP/1.1 200 OK\r\nContent-Length: 17\r\n\r\n{\"state\": \"busy\"}"
+    @Test func a_regex_matches_the_whole_body() throws {
+        let response = "HTTP/1.1 200 OK\r\nContent-Length: 17\r\n\r\n{\"state\": \"busy\"}"
         for (expression, isFound) in [
             ("\"(ready|busy)\"", true), ("^\\{.*\\}$", true), ("busy$", false), ("idle", false),
         ] {
-            for pieces in [[answer], answer.unicodeScalars.map(String.init)] {
+            for pieces in [[response], response.unicodeScalars.map(String.init)] {
                 let expected: HealthCheckResponseReader.Outcome = isFound ? .status(200) : Self.missing
                 #expect(try self.outcome(of: pieces, expecting: .regex(expression)) == expected, "\(expression)")
             }
         }
     }
 
-    @Test func another_status_says_all_before_the_body_comes() throws {
+    @Test func an_unexpected_status_fails_before_the_body_arrives() throws {
         #expect(try self.outcome(of: ["HTTP/1.1 503 No\r\nContent-Length: 9\r\n\r\n"]) == .status(503))
     }
 
-    @Test func no_more_than_the_beginning_of_a_long_body_is_looked_at() throws {
+    @Test func only_the_start_of_a_long_body_is_searched() throws {
         let filler = String(repeating: "x", count: ExpectedBody.sizeMax - 4)
         let head = "HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n"
         #expect(try self.outcome(of: [head, filler, "fine"]) == .status(200))
@@ -79,7 +79,7 @@ import Testing
         #expect(try self.outcome(of: [head, filler, "xxxx"], expecting: .regex("y")) == Self.missing)
     }
 
-    @Test func an_answer_is_judged_alike_whole_and_in_pieces_trials() async throws {
+    @Test func the_outcome_is_independent_of_how_a_response_is_split_trials() async throws {
         let samples = [
             "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nall fine!", "HTTP/1.1 200 OK\r\n\r\nfine",
             "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n6\r\nall fi\r\n3\r\nne!\r\n0\r\n\r\n",
@@ -87,16 +87,16 @@ import Testing
         let changes = [
             "\r\n", "\n", " ", "0", "5", "fine", "fi", "200", "503", "100", ":", "chunked", "Content-Length: 2\r\n",
         ]
-        try await tryInputs(1_000) { maker in
-            let answer = maker.mutated(maker.element(samples), changes: 3, pieces: changes)
-            guard answer.utf8.allSatisfy({ $0 < 0x80 }) else { return }
-            let pieces = maker.pieces(of: Array(answer.utf8)).map { String(decoding: $0, as: UTF8.self) }
+        try await checkProperty(1_000) { maker in
+            let response = maker.mutated(maker.element(samples), changes: 3, pieces: changes)
+            guard response.utf8.allSatisfy({ $0 < 0x80 }) else { return }
+            let pieces = maker.randomChunks(of: Array(response.utf8)).map { String(decoding: $0, as: UTF8.self) }
             let isClosing = maker.chance(50)
-            let whole = try self.outcome(of: [answer], closing: isClosing)
+            let whole = try self.outcome(of: [response], closing: isClosing)
             let found = try self.outcome(of: pieces, closing: isClosing)
             // A malformed head may be known before its end.
             if Set([found, whole].map { "\($0)" }) == ["incomplete", "invalid(nil)"] { return }
-            try #require(found == whole, "\(answer.debugDescription)")
+            try #require(found == whole, "\(response.debugDescription)")
         }
     }
 }

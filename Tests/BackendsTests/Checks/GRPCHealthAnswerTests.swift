@@ -7,7 +7,7 @@ import Testing
 @Suite struct GRPCHealthResponseTests {
     /// Returns the outcome of a response with this message and these trailers.
     private func outcome(_ message: [UInt8], _ fields: String = "grpc-status: 0\r\n") -> GRPCHealthCodec.Outcome? {
-        var answer = GRPCHealthCodec()
+        var response = GRPCHealthCodec()
         var text = ByteBuffer(string: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
         if !message.isEmpty {
             text.writeString("\(String(message.count, radix: 16))\r\n")
@@ -16,11 +16,11 @@ import Testing
         }
         text.writeString("0\r\n\(fields)\r\n")
         // Deliver the response in two reads.
-        if let part = text.readSlice(length: text.readableBytes / 2) { #expect(answer.read(part) == nil) }
-        return answer.read(text)
+        if let part = text.readSlice(length: text.readableBytes / 2) { #expect(response.read(part) == nil) }
+        return response.read(text)
     }
 
-    @Test func theQuestionNamesAServiceOrNone() {
+    @Test func theRequestEncodesTheServiceName() {
         #expect(Array(GRPCHealthCodec.request(service: "").readableBytesView) == [0, 0, 0, 0, 0])
         let named = Array(GRPCHealthCodec.request(service: "a.B").readableBytesView)
         #expect(named == [0, 0, 0, 0, 5, 0x0A, 3] + Array("a.B".utf8))
@@ -28,7 +28,7 @@ import Testing
         #expect(long.prefix(8) == [0, 0, 0, 0, 203, 0x0A, 0xC8, 0x01])
     }
 
-    @Test func onlyOneThatServesIsHealthy() {
+    @Test func onlyServingIsHealthy() {
         #expect(outcome([0, 0, 0, 0, 2, 8, 1]) == .serving)
         #expect(outcome([0, 0, 0, 0, 2, 8, 2]) == .failed("gRPC: not serving"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 3]) == .failed("gRPC: unknown service"))
@@ -36,25 +36,25 @@ import Testing
         #expect(outcome([]) == .failed("gRPC: serving status unknown"))
     }
 
-    @Test func aFailedCallIsNoAnswer() {
+    @Test func aNonzeroGRPCStatusFails() {
         let fields = "grpc-status: 12\r\ngrpc-message: unknown method\r\n"
         #expect(outcome([], fields) == .failed("gRPC: status 12 (unknown method)"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], fields) == .failed("gRPC: status 12 (unknown method)"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], "") == .failed("gRPC: no status"))
         // A trailers-only response has the status in its head.
-        var answer = GRPCHealthCodec()
+        var response = GRPCHealthCodec()
         let head = ByteBuffer(string: "HTTP/1.1 200 OK\r\ngrpc-status: 5\r\nContent-Length: 0\r\n\r\n")
-        #expect(answer.read(head) == .failed("gRPC: status 5"))
+        #expect(response.read(head) == .failed("gRPC: status 5"))
         var other = GRPCHealthCodec()
-        let refusal = ByteBuffer(string: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
-        #expect(other.read(refusal) == .failed("status 404 for a gRPC call"))
+        let rejection = ByteBuffer(string: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
+        #expect(other.read(rejection) == .failed("status 404 for a gRPC call"))
     }
 
-    @Test func anAnswerHasALimit() {
+    @Test func anOversizedResponseFails() {
         #expect(outcome([UInt8](repeating: 0, count: 2_000)) == .failed("gRPC: invalid response"))
     }
 
-    @Test func whatIsNoMessageIsNoAnswer() {
+    @Test func aMalformedMessageFails() {
         for message: [UInt8] in [
             [0], [0, 0, 0, 0], [1, 0, 0, 0, 2, 8, 1], [0, 0, 0, 0, 3, 8, 1], [0, 0, 0, 0, 2, 8, 1, 0],
             [0, 0, 0, 0, 2, 8, 0x81],
@@ -69,8 +69,8 @@ import Testing
     }
 
     /// Surrounds the status with unknown fields, as a later protocol version might.
-    @Test func theLastStateOfAMessageCountsTrials() async throws {
-        try await tryInputs(1_000) { maker in
+    @Test func theLastStatusFieldWinsTrials() async throws {
+        try await checkProperty(1_000) { maker in
             var (message, state) = ([UInt8](), UInt64(0))
             for _ in 0..<maker.below(5) {
                 let field = UInt64(2 + maker.below(3_000))

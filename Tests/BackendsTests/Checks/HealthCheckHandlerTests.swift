@@ -13,8 +13,8 @@ import Testing
 
     private func outcome(of pieces: [String], expecting text: String? = nil, closing: Bool = true) throws -> [Int?] {
         let outcome = Outcome()
-        let answer = text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) } ?? .response(HealthCheckResponseReader())
-        let handler = HealthCheckHandler(expecting: answer) { status, _ in
+        let response = text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) } ?? .response(HealthCheckResponseReader())
+        let handler = HealthCheckHandler(expecting: response) { status, _ in
             outcome.ends.append(status)
         }
         let channel = EmbeddedChannel(handler: handler)
@@ -23,31 +23,31 @@ import Testing
         return outcome.ends
     }
 
-    @Test func the_status_counts_as_soon_as_the_head_is_in() throws {
+    @Test func the_status_is_reported_once_the_head_is_complete() throws {
         for status in [200, 204, 301, 404, 500, 503, 599] {
             let head = "HTTP/1.1 \(status) X\r\nContent-Length: 5\r\n\r\n"
             #expect(try self.outcome(of: [head], closing: false) == [status])
         }
     }
 
-    @Test func a_head_may_come_in_any_pieces() throws {
-        let answer = "HTTP/1.1 200 OK\r\nServer: x\r\n\r\nhello"
-        for split in 0...answer.count {
-            let pieces = [String(answer.prefix(split)), String(answer.dropFirst(split))].filter { !$0.isEmpty }
+    @Test func a_head_may_be_split_anywhere() throws {
+        let response = "HTTP/1.1 200 OK\r\nServer: x\r\n\r\nhello"
+        for split in 0...response.count {
+            let pieces = [String(response.prefix(split)), String(response.dropFirst(split))].filter { !$0.isEmpty }
             #expect(try self.outcome(of: pieces) == [200])
         }
-        #expect(try self.outcome(of: answer.map(String.init)) == [200])
+        #expect(try self.outcome(of: response.map(String.init)) == [200])
     }
 
     @Test(arguments: [
         "HTTP/1.1 200 OK\n\n", "HTTP/2.0 200 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nbad header: x\r\n\r\n",
     ])
-    func an_answer_need_not_be_strict(answer: String) throws {
-        #expect(try self.outcome(of: [answer]) == [200])
-        #expect(try self.outcome(of: answer.map(String.init)) == [200])
+    func responses_are_parsed_leniently(response: String) throws {
+        #expect(try self.outcome(of: [response]) == [200])
+        #expect(try self.outcome(of: response.map(String.init)) == [200])
     }
 
-    @Test func interim_answers_are_passed_over() throws {
+    @Test func interim_responses_are_skipped() throws {
         let interim = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
         #expect(try self.outcome(of: [interim + "HTTP/1.1 503 No\r\n\r\n"]) == [503])
         #expect(try self.outcome(of: (interim + "HTTP/1.1 200 OK\r\n\r\n").map(String.init)) == [200])
@@ -58,37 +58,37 @@ import Testing
         "garbage\r\n\r\n", "SSH-2.0-OpenSSH\r\n", "HTTP/1.1 20 OK\r\n\r\n",
         "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n",
     ])
-    func an_invalid_answer_is_none(answer: String) throws {
-        #expect(try self.outcome(of: [answer]) == [nil])
-        #expect(try self.outcome(of: answer.map(String.init)) == [nil])
+    func an_invalid_response_fails(response: String) throws {
+        #expect(try self.outcome(of: [response]) == [nil])
+        #expect(try self.outcome(of: response.map(String.init)) == [nil])
     }
 
-    @Test func an_answer_that_ends_too_early_is_none() throws {
+    @Test func a_truncated_response_fails() throws {
         #expect(try self.outcome(of: []) == [nil])
         #expect(try self.outcome(of: ["HTTP/1.1 200 OK\r\nServer: x\r\n"]) == [nil])
     }
 
-    @Test func a_head_without_end_is_refused_before_it_ends() throws {
+    @Test func an_oversized_head_fails_early() throws {
         let field = "X-Long: \(String(repeating: "x", count: 1_000))\r\n"
-        let answer = ["HTTP/1.1 200 OK\r\n"] + Array(repeating: field, count: 20)
-        #expect(try self.outcome(of: answer, closing: false) == [nil])
+        let response = ["HTTP/1.1 200 OK\r\n"] + Array(repeating: field, count: 20)
+        #expect(try self.outcome(of: response, closing: false) == [nil])
     }
 
-    @Test func the_end_is_told_once() throws {
+    @Test func the_result_is_reported_once() throws {
         #expect(try self.outcome(of: ["HTTP/1.1 200 OK\r\n\r\n", "HTTP/1.1 500 No\r\n\r\n", "x"]) == [200])
         #expect(try self.outcome(of: ["garbage\n", "HTTP/1.1 200 OK\r\n\r\n"]) == [nil])
     }
 
     @Test(arguments: ["+PONG\r\n", "# Replication\r\nrole:master\r\n+PONG", "++PO+PONG"])
-    func an_expected_text_may_stand_anywhere_and_come_in_any_pieces(answer: String) throws {
-        for pieces in [[answer], answer.unicodeScalars.map(String.init)] {
+    func expected_text_matches_at_any_offset_and_split(response: String) throws {
+        for pieces in [[response], response.unicodeScalars.map(String.init)] {
             #expect(
-                try self.outcome(of: pieces, expecting: "+PONG", closing: false) == [HealthCheckHandler.statusOfText]
+                try self.outcome(of: pieces, expecting: "+PONG", closing: false) == [HealthCheckHandler.textMatchStatus]
             )
         }
     }
 
-    @Test func another_text_is_no_valid_answer() throws {
+    @Test func unexpected_text_fails() throws {
         #expect(try self.outcome(of: ["-LOADING\r\n"], expecting: "+PONG", closing: false) == [])
         #expect(try self.outcome(of: ["+PON"], expecting: "+PONG") == [nil])
         let talk = String(repeating: "x", count: 70_000)
@@ -104,7 +104,7 @@ import Testing
         #expect(!channel.isActive && outcome.ends == [nil])
     }
 
-    @Test func what_is_wrong_with_tls_is_told() throws {
+    @Test func tls_errors_are_reported() throws {
         for (error, words) in [
             (NIOSSLExtraError.failedToValidateHostname, "TLS: backend certificate does not match"),
             (NIOSSLError.uncleanShutdown, nil), (NIOSSLError.handshakeFailed(.sslError([])), "TLS: not supported by the backend"),

@@ -15,7 +15,7 @@ import Testing
     // MARK: Outcomes
 
     @Test func an_expected_status_makes_a_backend_up() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 204 No Content\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 204 No Content\r\n\r\n"))
         let results = try await self.conclusions(of: backend, statuses: [200...200, 204...299], count: 2)
         #expect(results.map(\.failure) == [nil, nil])
         #expect(results.map(\.transition) == [.becameUp, .unchanged])
@@ -23,14 +23,14 @@ import Testing
     }
 
     @Test func any_other_status_makes_it_down() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 503 Busy\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 503 Busy\r\n\r\n"))
         let results = try await self.conclusions(of: backend, count: 2)
         #expect(results.map(\.failure) == [.status(503), .status(503)])
         #expect(results.first?.transition == .becameDown)
     }
 
-    @Test func interim_answers_do_not_count() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\n"))
+    @Test func interim_responses_do_not_count() async throws {
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\n"))
         #expect(try await self.conclusions(of: backend).map(\.failure) == [nil])
     }
 
@@ -41,7 +41,7 @@ import Testing
         #expect(results.map(\.failure) == [.connect, .connect])
     }
 
-    @Test func a_backend_that_hangs_is_late() async throws {
+    @Test func a_hanging_backend_times_out() async throws {
         let backend = try await ScriptedBackend(.hang)
         let results = try await self.conclusions(of: backend, timeout: .milliseconds(50), count: 2)
         #expect(results.map(\.failure) == [.timeout, .timeout])
@@ -49,22 +49,22 @@ import Testing
         #expect(await backend.untilConnectionsEnded(2))
     }
 
-    @Test func half_an_answer_is_late_too() async throws {
-        let backend = try await ScriptedBackend(.sayAndHang("HTTP/1.1 200 OK\r\nServer"))
+    @Test func a_partial_response_times_out() async throws {
+        let backend = try await ScriptedBackend(.sendAndHang("HTTP/1.1 200 OK\r\nServer"))
         #expect(try await self.conclusions(of: backend, timeout: .milliseconds(50)).map(\.failure) == [.timeout])
     }
 
-    @Test func garbage_is_no_answer() async throws {
-        let backend = try await ScriptedBackend(.answer("220 smtp.example ESMTP\r\n"))
-        #expect(try await self.conclusions(of: backend).map(\.failure) == [.invalidAnswer])
+    @Test func garbage_is_an_invalid_response() async throws {
+        let backend = try await ScriptedBackend(.respond("220 smtp.example ESMTP\r\n"))
+        #expect(try await self.conclusions(of: backend).map(\.failure) == [.invalidResponse])
     }
 
-    @Test func a_connection_that_ends_without_an_answer_is_a_failure() async throws {
+    @Test func a_close_without_a_response_fails() async throws {
         let backend = try await ScriptedBackend(.close)
-        #expect(try await self.conclusions(of: backend).map(\.failure) == [.invalidAnswer])
+        #expect(try await self.conclusions(of: backend).map(\.failure) == [.invalidResponse])
     }
 
-    @Test func a_tcp_check_wants_a_connection_and_says_nothing() async throws {
+    @Test func a_tcp_check_connects_and_sends_nothing() async throws {
         let backend = try await ScriptedBackend(.hang)
         #expect(try await self.conclusions(of: backend.endpoint, kind: .tcp, count: 2).map(\.failure) == [nil, nil])
         #expect(await backend.untilConnectionsEnded(2))
@@ -73,8 +73,8 @@ import Testing
 
     @Test func a_backend_that_comes_back_is_up_again() async throws {
         let backend = try await ScriptedBackend(
-            .answer("HTTP/1.1 500 No\r\n\r\n"),
-            then: .answer("HTTP/1.1 200 OK\r\n\r\n")
+            .respond("HTTP/1.1 500 No\r\n\r\n"),
+            then: .respond("HTTP/1.1 200 OK\r\n\r\n")
         )
         let results = try await self.conclusions(of: backend, count: 3)
         #expect(results.map(\.transition) == [.becameDown, .becameUp, .unchanged])
@@ -91,7 +91,7 @@ import Testing
         let path = directory.file("backend")
         let missing = try await self.conclusions(of: .unix(path), kind: .http(.init()))
         #expect(missing.map(\.failure) == [.connect])
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"), socket: path)
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"), socket: path)
         #expect(try await self.conclusions(of: backend, count: 2).map(\.failure) == [nil, nil])
         #expect(backend.accepted >= 2)
     }
@@ -99,7 +99,7 @@ import Testing
     // MARK: Requests
 
     @Test func the_request_names_path_and_host() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         let kind = HealthCheck.Kind.http(.init(path: "/up?x", host: "a.test"))
         _ = try await self.conclusions(of: backend.endpoint, kind: kind)
         let request = "GET /up?x HTTP/1.1\r\nHost: a.test\r\nUser-Agent: apus\r\nConnection: close\r\n\r\n"
@@ -107,7 +107,7 @@ import Testing
     }
 
     @Test func method_and_header_fields_are_the_configured_ones() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         var request = HealthCheck.Request(host: "a.test")
         request.method = "POST"
         request.headers = [.init(name: "X-A", value: "b c"), .init(name: "user-agent", value: "probe")]
@@ -116,30 +116,30 @@ import Testing
         #expect(backend.received.hasPrefix("\(head)Connection: close\r\n\r\n"))
     }
 
-    @Test func an_answer_to_head_needs_no_body() async throws {
-        let backend = try await ScriptedBackend(.sayAndHang("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n"))
+    @Test func a_head_response_needs_no_body() async throws {
+        let backend = try await ScriptedBackend(.sendAndHang("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n"))
         var request = HealthCheck.Request()
         request.method = "HEAD"
         #expect(try await self.conclusions(of: backend.endpoint, kind: .http(request)).map(\.failure) == [nil])
     }
 
     @Test func the_host_is_the_backends_address_unless_configured() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         _ = try await self.conclusions(of: backend)
         #expect(backend.received.contains("\r\nHost: \(backend.endpoint.text)\r\n"))
     }
 
-    @Test func what_is_sent_and_expected_may_be_any_text() async throws {
-        let backend = try await ScriptedBackend(.answer("+PONG\r\n"))
+    @Test func a_text_check_sends_and_expects_custom_bytes() async throws {
+        let backend = try await ScriptedBackend(.respond("+PONG\r\n"))
         let kind = HealthCheck.Kind.text(send: Array("PING\r\n\r\n".utf8), expect: Array("+PONG".utf8))
         #expect(try await self.conclusions(of: backend.endpoint, kind: kind).map(\.failure) == [nil])
         #expect(backend.received.hasPrefix("PING\r\n\r\n"))
         let other = HealthCheck.Kind.text(send: Array("PING\r\n\r\n".utf8), expect: Array("+OK".utf8))
-        #expect(try await self.conclusions(of: backend.endpoint, kind: other).map(\.failure) == [.invalidAnswer])
+        #expect(try await self.conclusions(of: backend.endpoint, kind: other).map(\.failure) == [.invalidResponse])
     }
 
-    @Test func another_port_of_the_backend_may_be_asked() async throws {
-        let asked = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+    @Test func a_check_can_use_a_different_port() async throws {
+        let asked = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         guard case .ip(_, let port) = asked.endpoint else { return }
         // Nothing listens on the backend's regular port.
         let kind = HealthCheck.Kind.http(.init())
@@ -148,8 +148,8 @@ import Testing
         #expect(asked.received.contains("\r\nHost: 127.0.0.1:\(port)\r\n"))
     }
 
-    @Test func an_interval_that_has_begun_can_be_cut_short() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 503 Busy\r\n\r\n"))
+    @Test func a_check_can_run_before_its_interval_ends() async throws {
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 503 Busy\r\n\r\n"))
         let eventLoop = self.group.next()
         var check = HealthCheck.defaults
         check.interval = .seconds(86_400)
@@ -172,7 +172,7 @@ import Testing
         #expect(backend.accepted == 3)
     }
 
-    @Test func a_stopped_checker_says_no_more() async throws {
+    @Test func a_stopped_checker_reports_nothing() async throws {
         let backend = try await ScriptedBackend(.hang)
         let eventLoop = self.group.next()
         let counted = NIOLockedValueBox(0)
@@ -195,7 +195,7 @@ import Testing
 
     @Test("a check timer that fires late does not count as a backend timeout", arguments: [false, true])
     func missed(isPunctualAtLast: Bool) async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         let eventLoop = self.group.next()
         var check = HealthCheck.defaults
         check.timeout = .seconds(600)
@@ -226,7 +226,7 @@ import Testing
         let backend = SharedBackend(Sample.backend("a", endpoint))
         return HealthChecker(
             eventLoop: eventLoop,
-            pace: HealthCheckScheduler(eventLoop: eventLoop),
+            scheduler: HealthCheckScheduler(eventLoop: eventLoop),
             backend: backend,
             check: check,
             seed: 1,

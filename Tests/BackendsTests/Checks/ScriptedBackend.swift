@@ -9,9 +9,9 @@ import NIOPosix
 final class ScriptedBackend: Sendable {
     enum Behaviour: Sendable {
         /// Responds after the request head, then closes.
-        case answer(String)
+        case respond(String)
         /// Sends this text after the request head, then stays silent.
-        case sayAndHang(String)
+        case sendAndHang(String)
         /// Reads, and sends nothing.
         case hang
         /// Closes at once.
@@ -107,10 +107,10 @@ final class ScriptedBackend: Sendable {
             self.change { $0.received += text }
             guard self.request.hasSuffix("\r\n\r\n") else { return }
             switch self.behaviour {
-            case .answer(let answer):
-                context.writeAndFlush(self.wrapOutboundOut(ByteBuffer(string: answer)), promise: nil)
+            case .respond(let respond):
+                context.writeAndFlush(self.wrapOutboundOut(ByteBuffer(string: respond)), promise: nil)
                 context.close(promise: nil)
-            case .sayAndHang(let part):
+            case .sendAndHang(let part):
                 context.writeAndFlush(self.wrapOutboundOut(ByteBuffer(string: part)), promise: nil)
             case .hang, .close:
                 break

@@ -8,41 +8,41 @@ struct SharedAcceptStateTests {
     private static let millisecond: UInt64 = 1_000_000
     private static let rest = 100 * millisecond
 
-    private let accepting = SharedAcceptState(wordLasts: .milliseconds(500))
+    private let accepting = SharedAcceptState(reportLifetime: .milliseconds(500))
 
     @Test("a recently published role applies")
     func fresh() {
         self.accepting.publish(.alone, at: 1)
-        self.accepting.publish(.takes, at: Self.second)
-        #expect(self.accepting.takesPart(at: Self.second))
-        #expect(self.accepting.takesPart(at: Self.second + 500 * Self.millisecond))
-        self.accepting.publish(.leaves, at: Self.second + 1)
-        #expect(!self.accepting.takesPart(at: Self.second + 1))
+        self.accepting.publish(.accepting, at: Self.second)
+        #expect(self.accepting.shouldAccept(at: Self.second))
+        #expect(self.accepting.shouldAccept(at: Self.second + 500 * Self.millisecond))
+        self.accepting.publish(.standby, at: Self.second + 1)
+        #expect(!self.accepting.shouldAccept(at: Self.second + 1))
     }
 
     @Test("a node with an expired role leaves connections to its siblings")
     func stale() {
-        self.accepting.publish(.takes, at: Self.second)
-        #expect(!self.accepting.takesPart(at: Self.second + 500 * Self.millisecond + 1))
+        self.accepting.publish(.accepting, at: Self.second)
+        #expect(!self.accepting.shouldAccept(at: Self.second + 500 * Self.millisecond + 1))
     }
 
     @Test("a resumed process stands by briefly regardless of its new role")
     func goingOn() {
-        self.accepting.publish(.takes, at: Self.second)
+        self.accepting.publish(.accepting, at: Self.second)
         let back = 11 * Self.second
         self.accepting.publish(.alone, at: back)
-        self.accepting.publish(.takes, at: back + 1)
-        #expect(!self.accepting.takesPart(at: back + 1))
-        #expect(!self.accepting.takesPart(at: back + Self.rest - 1))
-        #expect(self.accepting.takesPart(at: back + Self.rest))
+        self.accepting.publish(.accepting, at: back + 1)
+        #expect(!self.accepting.shouldAccept(at: back + 1))
+        #expect(!self.accepting.shouldAccept(at: back + Self.rest - 1))
+        #expect(self.accepting.shouldAccept(at: back + Self.rest))
     }
 
     @Test("the role of a node without siblings never expires")
     func alone() {
-        #expect(self.accepting.takesPart(at: 100 * Self.second))
+        #expect(self.accepting.shouldAccept(at: 100 * Self.second))
         self.accepting.publish(.alone, at: Self.second)
-        #expect(self.accepting.takesPart(at: 100 * Self.second))
-        self.accepting.publish(.takes, at: 100 * Self.second)
-        #expect(self.accepting.takesPart(at: 100 * Self.second))
+        #expect(self.accepting.shouldAccept(at: 100 * Self.second))
+        self.accepting.publish(.accepting, at: 100 * Self.second)
+        #expect(self.accepting.shouldAccept(at: 100 * Self.second))
     }
 }

@@ -20,13 +20,13 @@ struct SiblingTableTests {
             identity: MemberIdentity(name: name, epoch: epoch),
             state: state,
             address: try #require(PeerAddress(bytes: [127, 0, 0, address], port: 1)),
-            facts: MemberMetadata(host: host, isReady: isReady, isDraining: isDraining)
+            metadata: MemberMetadata(host: host, isReady: isReady, isDraining: isDraining)
         )
     }
 
     private func table(_ members: [ClusterView.Member], at time: Duration = .zero) -> SiblingTable {
         var table = SiblingTable(interval: .milliseconds(100))
-        table.apply(ClusterView(own: Self.own, members: members, decisions: []), at: time)
+        table.apply(ClusterView(local: Self.own, members: members, overrides: []), at: time)
         return table
     }
 
@@ -34,7 +34,7 @@ struct SiblingTableTests {
     private func speaking(_ members: [ClusterView.Member], at time: Duration = .zero) -> SiblingTable {
         var table = table(members, at: time)
         table.report(1, at: time)
-        for member in members { table.hear(1, from: member.identity, at: time) }
+        for member in members { table.receive(1, from: member.identity, at: time) }
         return table
     }
 
@@ -46,22 +46,22 @@ struct SiblingTableTests {
             try member("namesake", address: 2),
         ]
         var table = speaking([own] + others)
-        table.hear(0, from: others[2].identity, at: .zero)
-        #expect(table.part(at: .zero) == .alone)
+        table.receive(0, from: others[2].identity, at: .zero)
+        #expect(table.role(at: .zero) == .alone)
         #expect(table.siblings(at: .zero).map(\.name) == ["own-sockets"])
-        #expect(speaking([own, try member("b")] + others).part(at: .zero) == .leaves)
+        #expect(speaking([own, try member("b")] + others).role(at: .zero) == .standby)
     }
 
     @Test("a node without shared sockets or before its first report acts alone")
     func alone() throws {
         let members = [try member("a"), try member("b")]
         var table = table(members)
-        table.hear(1, from: members[1].identity, at: .zero)
-        #expect(table.part(at: .zero) == .alone)
+        table.receive(1, from: members[1].identity, at: .zero)
+        #expect(table.role(at: .zero) == .alone)
         table.report(0, at: .zero)
-        #expect(table.part(at: .zero) == .alone)
+        #expect(table.role(at: .zero) == .alone)
         table.report(1, at: .zero)
-        #expect(table.part(at: .zero) == .takes)
+        #expect(table.role(at: .zero) == .accepting)
     }
 
     @Test("a sibling is ignored after five silent intervals until it reports again")
@@ -70,10 +70,10 @@ struct SiblingTableTests {
         var table = speaking(members)
         for step in 1...10 {
             table.report(1, at: .milliseconds(100 * step))
-            #expect(table.part(at: .milliseconds(100 * step)) == (step <= 5 ? .leaves : .alone))
+            #expect(table.role(at: .milliseconds(100 * step)) == (step <= 5 ? .standby : .alone))
         }
-        table.hear(1, from: members[1].identity, at: .seconds(1))
-        #expect(table.part(at: .seconds(1)) == .leaves)
+        table.receive(1, from: members[1].identity, at: .seconds(1))
+        #expect(table.role(at: .seconds(1)) == .standby)
     }
 
     @Test("a draining or unready instance stands by while a better sibling exists")
@@ -82,24 +82,24 @@ struct SiblingTableTests {
         let (starting, otherStarting) = (try member("a", isReady: false), try member("b", isReady: false))
         let draining = try member("a", isReady: false, isDraining: true)
         let otherDraining = try member("b", isReady: false, isDraining: true)
-        #expect(speaking([ready, other]).part(at: .zero) == .takes)
-        #expect(speaking([ready, otherStarting]).part(at: .zero) == .takes)
-        #expect(speaking([starting, other]).part(at: .zero) == .leaves)
-        #expect(speaking([starting, otherStarting]).part(at: .zero) == .takes)
-        #expect(speaking([starting, otherDraining]).part(at: .zero) == .takes)
-        #expect(speaking([draining, otherStarting]).part(at: .zero) == .leaves)
-        #expect(speaking([draining, otherDraining]).part(at: .zero) == .takes)
+        #expect(speaking([ready, other]).role(at: .zero) == .accepting)
+        #expect(speaking([ready, otherStarting]).role(at: .zero) == .accepting)
+        #expect(speaking([starting, other]).role(at: .zero) == .standby)
+        #expect(speaking([starting, otherStarting]).role(at: .zero) == .accepting)
+        #expect(speaking([starting, otherDraining]).role(at: .zero) == .accepting)
+        #expect(speaking([draining, otherStarting]).role(at: .zero) == .standby)
+        #expect(speaking([draining, otherDraining]).role(at: .zero) == .accepting)
     }
 
     @Test("a restarted sibling is ignored until its first report")
     func newEpoch() throws {
         let own = try member("a", isDraining: true)
         var table = speaking([own, try member("b")])
-        table.apply(ClusterView(own: Self.own, members: [own, try member("b", epoch: 2)], decisions: []), at: .zero)
-        table.hear(1, from: MemberIdentity(name: "b", epoch: 1), at: .zero)
-        #expect(table.part(at: .zero) == .alone)
-        table.hear(1, from: MemberIdentity(name: "b", epoch: 2), at: .zero)
-        #expect(table.part(at: .zero) == .leaves)
+        table.apply(ClusterView(local: Self.own, members: [own, try member("b", epoch: 2)], overrides: []), at: .zero)
+        table.receive(1, from: MemberIdentity(name: "b", epoch: 1), at: .zero)
+        #expect(table.role(at: .zero) == .alone)
+        table.receive(1, from: MemberIdentity(name: "b", epoch: 2), at: .zero)
+        #expect(table.role(at: .zero) == .standby)
     }
 
     @Test("a sibling's readiness goes stale without reports")

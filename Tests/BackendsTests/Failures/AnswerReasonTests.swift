@@ -32,9 +32,9 @@ import Testing
     ]
 
     @Test(arguments: LocalResponseReason.allCases)
-    func an_answer_has_a_registered_error_type_and_the_phrase_of_its_status(reason: LocalResponseReason) {
+    func each_reason_has_a_registered_error_type_and_reason_phrase(reason: LocalResponseReason) {
         #expect(Self.registered.contains("\(reason.errorType)"))
-        if reason.status != 0 { #expect(Self.phrases[reason.status] == "\(reason.phrase)") }
+        if reason.status != 0 { #expect(Self.phrases[reason.status] == "\(reason.reasonPhrase)") }
     }
 
     @Test func every_status_has_a_reason() {
@@ -52,7 +52,7 @@ import Testing
         #expect(LocalResponseReason.allCases.map { Int($0.rawValue) } == Array(LocalResponseReason.allCases.indices))
     }
 
-    @Test func a_client_error_is_never_held_against_a_backend() {
+    @Test func a_client_error_is_not_a_backend_failure() {
         for reason in LocalResponseReason.allCases where (400..<500).contains(reason.status) {
             #expect(!reason.isBackendFailure)
         }
@@ -64,26 +64,26 @@ import Testing
         }
     }
 
-    @Test func a_connection_ends_where_the_client_cannot_be_followed_any_more() {
+    @Test func the_connection_closes_when_request_framing_is_lost() {
         for reason in LocalResponseReason.allCases where ![401, 403, 404, 421, 429, 502, 503, 504, 0].contains(reason.status) {
-            #expect(reason.endsConnection)
+            #expect(reason.closesConnection)
         }
         for reason in LocalResponseReason.allCases where [401, 403, 404, 421, 429, 502, 503, 504].contains(reason.status) {
-            #expect(!reason.endsConnection)
+            #expect(!reason.closesConnection)
         }
     }
 
     @Test(arguments: [
         (HeadParseError.headTooLarge, LocalResponseReason.headTooLarge), (.targetTooLong, .targetTooLong),
-        (.tooManyFields, .headTooLarge),
+        (.tooManyHeaders, .headTooLarge),
         (.connectUnsupported, .notImplemented), (.transferCodingUnsupported, .notImplemented),
         (.versionUnsupported, .versionNotSupported), (.severalHosts, .malformedRequest),
     ])
-    func refused_heads_have_their_reason(error: HeadParseError, reason: LocalResponseReason) {
+    func head_errors_map_to_reasons(error: HeadParseError, reason: LocalResponseReason) {
         #expect(LocalResponseReason(error) == reason)
     }
 
-    @Test func every_refused_head_is_answered_with_its_own_status() {
+    @Test func each_head_error_keeps_its_status() {
         for error in HeadParseError.allCases { #expect(LocalResponseReason(error).status == error.status) }
     }
 
@@ -91,16 +91,16 @@ import Testing
         (ECONNREFUSED, LocalResponseReason.connectionRefused), (ECONNRESET, .connectionRefused), (ENOENT, .connectionRefused),
         (ETIMEDOUT, .connectTimeout), (ENETUNREACH, .backendUnreachable), (EHOSTUNREACH, .backendUnreachable),
     ])
-    func failed_connections_have_their_reason(code: CInt, reason: LocalResponseReason) {
+    func connect_errors_map_to_reasons(code: CInt, reason: LocalResponseReason) {
         #expect(LocalResponseReason(connectError: IOError(errnoCode: code, reason: "connect")) == reason)
     }
 
-    @Test func a_late_connection_is_a_timeout() {
+    @Test func a_connect_timeout_maps_to_its_reason() {
         #expect(LocalResponseReason(connectError: ChannelError.connectTimeout(.seconds(1))) == .connectTimeout)
     }
 
     @Test(arguments: [EMFILE, ENFILE, ENOBUFS, ENOMEM, EADDRNOTAVAIL])
-    func a_shortage_of_the_node_is_no_failure_of_the_backend(code: CInt) {
+    func local_resource_exhaustion_is_not_a_backend_failure(code: CInt) {
         let reason = LocalResponseReason(connectError: IOError(errnoCode: code, reason: "connect"))
         #expect(reason.status == 503 && !reason.isBackendFailure)
     }

@@ -20,30 +20,30 @@ import Testing
         try #require(HTTPURL("http://\(backend.endpoint.text)\(target)"))
     }
 
-    @Test func an_answer_comes_whole_with_its_fields() async throws {
-        let answer =
+    @Test func a_response_has_its_status_headers_and_body() async throws {
+        let response =
             "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 404 No\r\nX-One: 1\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"
-        let backend = try await ScriptedBackend(.sayAndHang(answer))
-        let got = try await self.client.send(.init(self.address(backend), fields: [("X-Asked", "yes")]))
+        let backend = try await ScriptedBackend(.sendAndHang(response))
+        let got = try await self.client.send(.init(self.address(backend), headers: [("X-Asked", "yes")]))
         #expect(got.status == 404 && got["x-one"] == "1" && got.body == Array("abc".utf8))
         let request = "GET /a?b HTTP/1.1\r\nHost: \(backend.endpoint.text)\r\nUser-Agent: apus\r\nX-Asked: yes\r\n\r\n"
         #expect(backend.received == request)
     }
 
-    @Test func a_request_may_have_its_own_agent() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
-        _ = try await self.client.send(.init(self.address(backend), fields: [("user-agent", "mine")]))
+    @Test func a_request_can_override_the_user_agent() async throws {
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
+        _ = try await self.client.send(.init(self.address(backend), headers: [("user-agent", "mine")]))
         #expect(backend.received.contains("user-agent: mine\r\n") && !backend.received.contains("apus"))
     }
 
     @Test func a_body_may_end_with_the_connection() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.0 200 OK\r\n\r\nall of it"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.0 200 OK\r\n\r\nall of it"))
         #expect(try await self.client.send(.init(self.address(backend))).body == Array("all of it".utf8))
     }
 
-    @Test func a_connection_serves_again_and_one_that_has_ended_is_replaced() async throws {
-        let answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
-        let backend = try await ScriptedBackend(.answer(answer), then: .sayAndHang(answer))
+    @Test func connections_are_reused_and_replaced_when_closed() async throws {
+        let response = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+        let backend = try await ScriptedBackend(.respond(response), then: .sendAndHang(response))
         for _ in 0..<4 {
             #expect(try await self.client.send(.init(self.address(backend))).body == Array("ok".utf8))
             // The first connection closes after its response.
@@ -52,10 +52,10 @@ import Testing
         #expect(backend.accepted == 2)
     }
 
-    @Test func what_is_wrong_is_told_in_words() async throws {
+    @Test func failures_have_readable_messages() async throws {
         let cases: [(ScriptedBackend.Behaviour, String)] = [
-            (.hang, "response timeout"), (.close, "invalid response"), (.answer("220 smtp\r\n\r\n"), "invalid response"),
-            (.sayAndHang("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n0123456789"), "response too large"),
+            (.hang, "response timeout"), (.close, "invalid response"), (.respond("220 smtp\r\n\r\n"), "invalid response"),
+            (.sendAndHang("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n0123456789"), "response too large"),
         ]
         for (behaviour, text) in cases {
             let backend = try await ScriptedBackend(behaviour)
@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func a_refused_connection_is_told() async throws {
+    @Test func a_refused_connection_is_reported() async throws {
         let port = try RefusingPort()
         defer { withExtendedLifetime(port) {} }
         let nobody = try #require(HTTPURL("http://127.0.0.1:\(port.number)/"))
@@ -75,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func an_answer_without_an_end_comes_piece_by_piece_also_from_a_unix_socket() async throws {
+    @Test func an_endless_response_is_streamed_over_a_unix_socket() async throws {
         let path = "/tmp/apus-fetch-\(UInt64.random(in: 0 ... .max))"
         defer { unlink(path) }
         let missing = HTTPClient.Request(HTTPURL("/a?b", at: .unix(path)))
@@ -83,7 +83,7 @@ import Testing
             try await self.client.send(missing)
         }
         let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-        let backend = try await ScriptedBackend(.sayAndHang(head + "4\r\none\n\r\n"), socket: path)
+        let backend = try await ScriptedBackend(.sendAndHang(head + "4\r\none\n\r\n"), socket: path)
         let (pieces, told) = AsyncStream.makeStream(of: [UInt8].self)
         let request = HTTPClient.Request(HTTPURL("/a?b", at: backend.endpoint)) { told.yield($0) }
         let client = self.client
@@ -93,7 +93,7 @@ import Testing
         #expect(backend.received == "GET /a?b HTTP/1.1\r\nHost: localhost\r\nUser-Agent: apus\r\n\r\n")
     }
 
-    @Test func a_disk_that_does_not_answer_holds_up_no_request_for_long_and_one_thread_at_most() async throws {
+    @Test func a_hung_disk_delays_requests_briefly_and_blocks_one_thread() async throws {
         let (looks, disk) = (NIOLockedValueBox(0), ConditionLock(value: 0))
         let client = HTTPClient(try BackendTLS(.defaults), eventLoop: MultiThreadedEventLoopGroup.singleton.next()) {
             looks.withLockedValue { $0 += 1 }
@@ -101,18 +101,18 @@ import Testing
             disk.unlock()
             return .none
         }
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         for _ in 0..<3 { #expect(try await client.send(.init(self.address(backend))).status == 200) }
         #expect(looks.withLockedValue { $0 } == 1)
         disk.lock()
         disk.unlock(withValue: 1)
     }
 
-    @Test func what_may_not_be_repeated_gets_a_new_connection() async throws {
-        let backend = try await ScriptedBackend(.sayAndHang("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
+    @Test func a_non_retryable_request_uses_a_new_connection() async throws {
+        let backend = try await ScriptedBackend(.sendAndHang("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
         let address = try self.address(backend)
         let requests: [(HTTPClient.Request, Int)] = [
-            (.init(address), 1), (.init(method: "POST", address, mayRepeat: true), 1),
+            (.init(address), 1), (.init(method: "POST", address, isRetryable: true), 1),
             (.init(method: "POST", address), 2),
         ]
         for (request, accepted) in requests {
@@ -121,18 +121,18 @@ import Testing
         }
     }
 
-    @Test func redirects_are_followed_where_nothing_is_sent() async throws {
-        let last = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\nhere"))
+    @Test func redirects_are_followed_for_safe_methods() async throws {
+        let last = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\nhere"))
         let moved = "HTTP/1.1 302 Found\r\nContent-Length: 0\r\nLocation: http://\(last.endpoint.text)/b\r\n\r\n"
-        let first = try await ScriptedBackend(.answer(moved))
+        let first = try await ScriptedBackend(.respond(moved))
         let fields = [("Authorization", "secret"), ("X-Token", "secret"), ("Accept", "text/plain")]
-        let answer = try await self.client.send(.init(self.address(first), fields: fields))
-        #expect(answer.status == 200 && answer.body == Array("here".utf8))
+        let response = try await self.client.send(.init(self.address(first), headers: fields))
+        #expect(response.status == 200 && response.body == Array("here".utf8))
         #expect(first.received.contains("Authorization: secret") && first.received.contains("X-Token: secret"))
         #expect(last.received.hasPrefix("GET /b ") && last.received.contains("Accept: text/plain"))
         #expect(!last.received.contains("secret"), "credentials stay with whom they are for")
         #expect(try await self.client.send(.init(method: "POST", self.address(first))).status == 302)
-        let circle = try await ScriptedBackend(.answer("HTTP/1.1 301 Moved\r\nLocation: /a\r\n\r\n"))
+        let circle = try await ScriptedBackend(.respond("HTTP/1.1 301 Moved\r\nLocation: /a\r\n\r\n"))
         await #expect(throws: HTTPClient.Failure(text: "more than 5 redirects")) {
             try await self.client.send(.init(self.address(circle)))
         }
@@ -149,8 +149,8 @@ import Testing
         #expect(address.resolving("mailto:a") == nil)
     }
 
-    @Test func a_server_without_TLS_is_no_secure_one() async throws {
-        let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
+    @Test func https_to_a_plaintext_server_fails() async throws {
+        let backend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
         let address = try #require(HTTPURL("https://\(backend.endpoint.text)/"))
         let failure = await #expect(throws: HTTPClient.Failure.self) {
             try await self.client.send(.init(address, timeout: .seconds(5)))
@@ -161,8 +161,8 @@ import Testing
     @Test func urls_are_read_strictly() {
         let secure = HTTPURL("HTTPS://CA.example/dir?a=b")
         #expect(secure?.origin == .init(isSecure: true, host: "ca.example", port: 443))
-        #expect(secure?.target == "/dir?a=b" && secure?.hostField == "ca.example")
-        #expect(HTTPURL("http://[::1]:8000")?.hostField == "[::1]:8000")
+        #expect(secure?.target == "/dir?a=b" && secure?.hostHeader == "ca.example")
+        #expect(HTTPURL("http://[::1]:8000")?.hostHeader == "[::1]:8000")
         #expect(HTTPURL("http://a.example?x")?.target == "/?x")
         for text in [
             "ftp://a/", "https://", "https:///x", "https://a b/", "https://u@a/", "https://a:0/", "https://a:x/", "/a",

@@ -19,7 +19,7 @@ import Testing
 
     // MARK: The order
 
-    @Test func an_address_that_failed_comes_last_also_after_the_next_look_up() throws {
+    @Test func a_failed_address_stays_last_after_a_new_lookup() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         addresses.failed(all[0])
@@ -33,14 +33,14 @@ import Testing
         #expect(addresses.inOrder == [all[2], all[0], all[1]])
     }
 
-    @Test func where_all_have_failed_the_one_that_did_so_first_comes_first() throws {
+    @Test func the_least_recently_failed_address_comes_first() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         for address in all.reversed() { addresses.failed(address) }
         #expect(addresses.inOrder == all.reversed())
     }
 
-    @Test func the_first_of_a_look_up_comes_first_as_long_as_none_failed() throws {
+    @Test func resolver_order_is_kept_without_failures() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all + all)
         #expect(addresses.inOrder == all)
@@ -55,7 +55,7 @@ import Testing
         #expect(addresses.inOrder == [])
     }
 
-    @Test func only_an_address_that_was_in_use_makes_a_backend_move() throws {
+    @Test func only_removing_a_used_address_is_reported() throws {
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         addresses.use(all[0])
@@ -75,7 +75,7 @@ import Testing
             ports += "\(present.address.port ?? 0) "
             switch present.failed(IOError(errnoCode: code, reason: "connect"), now: 0) {
             case .next(let next): round = next
-            case .over(let reason): return "\(ports)error \((reason as? IOError)?.errnoCode ?? -1)"
+            case .exhausted(let reason): return "\(ports)error \((reason as? IOError)?.errnoCode ?? -1)"
             }
         }
         return "\(ports)goes on"
@@ -89,7 +89,7 @@ import Testing
         #expect(self.round(try self.backend([1, 2]), [code]) == "1 goes on")
     }
 
-    @Test func the_first_failure_that_tells_of_the_backend_is_told() throws {
+    @Test func the_first_meaningful_error_is_reported() throws {
         let codes = [EADDRNOTAVAIL, ECONNREFUSED, EHOSTUNREACH]
         #expect(self.round(try self.backend(self.ports), codes) == "1 2 3 error \(ECONNREFUSED)")
         let reversed = [ECONNREFUSED, EADDRNOTAVAIL]
@@ -98,7 +98,7 @@ import Testing
         #expect(self.round(try self.backend([1, 2]), none) == "1 2 error \(EADDRNOTAVAIL)")
     }
 
-    @Test func who_has_run_out_of_descriptors_does_not_try_the_others() throws {
+    @Test func descriptor_exhaustion_skips_the_other_addresses() throws {
         let backend = try self.backend([1, 2])
         #expect(self.round(backend, [EMFILE]) == "1 error \(EMFILE)")
         #expect(backend.addresses.first?.port == 1)
@@ -106,22 +106,22 @@ import Testing
 
     @Test func one_connection_tries_a_few_and_the_next_one_the_others() throws {
         let backend = try self.backend(Array(1...9))
-        let refusals = Array(repeating: ECONNREFUSED, count: 9)
-        #expect(self.round(backend, refusals) == "1 2 3 4 error \(ECONNREFUSED)")
-        #expect(self.round(backend, refusals) == "5 6 7 8 error \(ECONNREFUSED)")
-        #expect(self.round(backend, refusals) == "9 1 2 3 error \(ECONNREFUSED)")
+        let rejections = Array(repeating: ECONNREFUSED, count: 9)
+        #expect(self.round(backend, rejections) == "1 2 3 4 error \(ECONNREFUSED)")
+        #expect(self.round(backend, rejections) == "5 6 7 8 error \(ECONNREFUSED)")
+        #expect(self.round(backend, rejections) == "9 1 2 3 error \(ECONNREFUSED)")
     }
 
-    @Test func another_port_is_another_server_and_leaves_the_order() throws {
+    @Test func a_failure_on_another_port_keeps_the_order() throws {
         let backend = try self.backend([1, 2])
         #expect(self.round(backend, [ECONNREFUSED], port: 7) == "7 goes on")
         #expect(backend.addresses.first?.port == 1)
     }
 
-    @Test func addresses_share_the_time() throws {
+    @Test func addresses_share_the_connect_timeout() throws {
         let backend = try self.backend(self.ports)
         let first = try #require(AddressFailover(backend, timeout: 900, now: 100))
-        #expect(first.timeout == 300 && first.end == 1_000)
+        #expect(first.timeout == 300 && first.deadline == 1_000)
         let second = try #require(self.next(first, now: 400))
         #expect(second.timeout == 300)
         let third = try #require(self.next(second, now: 410))

@@ -18,15 +18,15 @@ import Testing
     }
 
     /// Returns the first member's cluster bridge with this one pool.
-    private func side(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterBridge {
-        let side = ClusterBridge(
+    private func bridge(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterBridge {
+        let bridge = ClusterBridge(
             gossipInterval: .milliseconds(100),
             buckets: TokenBucketTable(sets: 16),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
         )
-        side.setPools(ListPatch(all: [supervisor]))
-        side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
-        return side
+        bridge.setPools(ListPatch(all: [supervisor]))
+        bridge.apply(ClusterView(local: members[0].identity, members: members, overrides: []))
+        return bridge
     }
 
     private func members(_ names: String...) throws -> [ClusterView.Member] {
@@ -36,20 +36,20 @@ import Testing
                 identity: MemberIdentity(name: name, epoch: 1),
                 state: .alive,
                 address: address,
-                facts: MemberMetadata(host: "host", isReady: true),
+                metadata: MemberMetadata(host: "host", isReady: true),
                 isTCPOnly: false
             )
         }
     }
 
-    private func tell(_ supervisor: PoolSupervisor, _ counts: [Int], from member: String) {
+    private func sendReport(_ supervisor: PoolSupervisor, _ counts: [Int], from member: String) {
         let counts = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
         supervisor.receive(.init(counts: counts, arrivalRate: 100), from: member, at: supervisor.now())
     }
 
     private func picks(_ supervisor: PoolSupervisor, _ count: Int) -> [Int] {
         var random = FastGenerator(seed: 3)
-        var counts = supervisor.roster.backends.map { _ in 0 }
+        var counts = supervisor.backendList.backends.map { _ in 0 }
         for _ in 0..<count {
             if case .backend(let index) = supervisor.snapshot.table.acquire(key: 0, random: &random) {
                 counts[index] += 1
@@ -58,11 +58,11 @@ import Testing
         return counts
     }
 
-    @Test func who_is_left_alone_goes_by_its_own_counts() throws {
+    @Test func the_last_member_uses_its_local_counts() throws {
         let backends = #"{address: "127.0.0.1:1", weight: 1}, {address: "127.0.0.1:2", weight: 4}"#
         let supervisor = try self.supervisor(backends, "keepalive: 1")
         supervisor.apply(try self.members("own", "b"))
-        self.tell(supervisor, [0, 0], from: "b")
+        self.sendReport(supervisor, [0, 0], from: "b")
         _ = supervisor.refresh(at: supervisor.now())
         #expect(supervisor.coordinator?.policy.isCoordinated == true)
         supervisor.forget(MemberIdentity(name: "b", epoch: 1).name)
@@ -71,7 +71,7 @@ import Testing
         #expect(self.picks(supervisor, 100) == [20, 80])
     }
 
-    @Test func a_pool_without_work_is_read_seldom_and_reported_all_the_same() throws {
+    @Test func an_idle_pool_is_sampled_rarely_but_still_reported() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
         var pools = PoolLoadTable()
         pools.set(ListPatch(all: [supervisor]))
@@ -84,18 +84,18 @@ import Testing
                 return pools.isDue(0, at: time)
             }
         }
-        #expect(reads(in: 100) == 100 && !pools.isQuiet(0))
-        #expect(reads(in: 100) < 10 && pools.isQuiet(0) && pools.counts.map(\.inFlight) == [0, 0])
+        #expect(reads(in: 100) == 100 && !pools.isIdle(0))
+        #expect(reads(in: 100) < 10 && pools.isIdle(0) && pools.counts.map(\.inFlight) == [0, 0])
         supervisor.update()
         #expect(reads(in: 100) == 100)
         // The next sample finds unannounced traffic and keeps the pool active.
         _ = reads(in: 10)
         _ = self.picks(supervisor, 2)
-        #expect(pools.isQuiet(0) && reads(in: 20) > 0 && pools.counts.map(\.inFlight) == [1, 1])
+        #expect(pools.isIdle(0) && reads(in: 20) > 0 && pools.counts.map(\.inFlight) == [1, 1])
         #expect(reads(in: 200) == 200)
     }
 
-    @Test func a_pool_of_an_ingress_is_coordinated_and_reported_only_while_it_has_work() throws {
+    @Test func an_ingress_pool_is_coordinated_only_while_it_has_traffic() throws {
         let keys = #"algorithm: least_connections, backends: ["127.0.0.1:1", "127.0.0.1:2"]"#
         let supervisor = try Sample.supervisor(keys, origin: "ingress shop/web")
         var (pools, time) = (PoolLoadTable(), supervisor.now())
@@ -110,7 +110,7 @@ import Testing
         }
         #expect(!isShared(after: 1))
         for _ in 0..<2 {
-            let load = supervisor.roster.backends[0].load
+            let load = supervisor.backendList.backends[0].load
             load.increment()
             #expect(isShared(after: 30))
             load.end(nanoseconds: 1)
@@ -120,14 +120,14 @@ import Testing
             load.end(nanoseconds: 1)
             supervisor.shared.activity.wake()
             #expect(isShared(after: 1) && !isShared(after: 30))
-            self.tell(supervisor, [1, 0], from: "b")
+            self.sendReport(supervisor, [1, 0], from: "b")
             #expect(isShared(after: 30))
-            self.tell(supervisor, [0, 0], from: "b")
+            self.sendReport(supervisor, [0, 0], from: "b")
             #expect(!isShared(after: 30))
         }
     }
 
-    @Test func each_pool_keeps_its_place_in_the_report_while_lists_change() throws {
+    @Test func report_offsets_stay_correct_when_backend_lists_change() throws {
         let all = try [#""127.0.0.1:1""#, #""127.0.0.1:2", "127.0.0.1:3""#].map {
             try self.supervisor($0, "keepalive: 1")
         }
@@ -135,7 +135,7 @@ import Testing
         pools.set(ListPatch(all: all))
         func counts() -> [UInt32] {
             pools.read(all, at: all[0].now())
-            #expect(pools.counts.map(\.key) == all.flatMap(\.roster.keys) && pools.rates.count == 2)
+            #expect(pools.counts.map(\.key) == all.flatMap(\.backendList.keys) && pools.rates.count == 2)
             return pools.counts.map(\.inFlight)
         }
         #expect(counts() == [0, 0, 0])
@@ -146,39 +146,39 @@ import Testing
         #expect(counts() == [0, 0, 3, 3])
     }
 
-    @Test func a_pool_hears_that_another_member_has_begun_and_finished_however_quiet_it_was() throws {
+    @Test func an_idle_pool_tracks_the_load_of_other_members() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "keepalive: 1")
         let members = try self.members("own", "b")
-        let side = self.side(of: supervisor, among: members)
+        let bridge = self.bridge(of: supervisor, among: members)
         var time = supervisor.now()
         for inFlight in [5, 0] {
             // Simulate packet loss for this period.
             for _ in 0..<20 {
                 time += .seconds(1)
-                _ = side.load(at: time)
+                _ = bridge.load(at: time)
             }
-            #expect(supervisor.shared.activity.isQuiet == (inFlight == 5))
+            #expect(supervisor.shared.activity.isIdle == (inFlight == 5))
             var report = LoadReport(inFlight: 0)
-            report.counts = [.init(key: supervisor.roster.keys[0], inFlight: UInt32(inFlight))]
-            side.receive(report, from: members[1].identity, at: time)
-            #expect(supervisor.inFlightElsewhere(0) == inFlight)
+            report.counts = [.init(key: supervisor.backendList.keys[0], inFlight: UInt32(inFlight))]
+            bridge.receive(report, from: members[1].identity, at: time)
+            #expect(supervisor.remoteInFlightCount(0) == inFlight)
         }
     }
 
-    @Test func where_all_members_drain_they_go_on_checking() throws {
+    @Test func checks_continue_when_all_members_drain() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "health_check: {interval: 1s}")
         var members = try self.members("own", "b")
-        members[0].facts.isDraining = true
+        members[0].metadata.isDraining = true
         supervisor.apply(members)
         #expect(supervisor.checkingMembers == ["b"])
         supervisor.apply([members[0]])
         #expect(supervisor.checkingMembers == ["own"])
     }
 
-    @Test func a_member_without_the_pool_holds_nothing_there() throws {
+    @Test func a_member_without_the_pool_has_no_load_there() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 100")
         let members = try self.members("own", "b")
-        let side = self.side(of: supervisor, among: members)
+        let bridge = self.bridge(of: supervisor, among: members)
         let slots = try #require(supervisor.shared.slots)
         func free() -> Int {
             let taken = (0..<200).prefix { _ in slots.acquire() }.count
@@ -186,27 +186,27 @@ import Testing
             return taken
         }
         _ = supervisor.publishLoad(at: .seconds(1))
-        side.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(1))
+        bridge.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(1))
         #expect(free() == 50)
-        side.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(4))
+        bridge.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(4))
         for _ in 0..<40 { _ = slots.acquire() }
         for second in 4...5 { _ = supervisor.publishLoad(at: .seconds(second)) }
         // The node's current slots plus half of the rest.
         #expect(free() == 30)
     }
 
-    @Test func a_changed_pool_knows_what_others_have_in_flight() throws {
+    @Test func remote_in_flight_counts_survive_a_reload() throws {
         let one = #""127.0.0.1:1", "127.0.0.1:2""#
         let before = try self.supervisor(one, "max_connections: 100")
         before.apply(try self.members("own", "b"))
-        self.tell(before, [9, 40], from: "b")
+        self.sendReport(before, [9, 40], from: "b")
         _ = before.publishLoad(at: before.now())
         // The first backend is removed and another is added.
         let after = try self.supervisor(#""127.0.0.1:2", "127.0.0.1:3""#, "max_connections: 101", previous: before)
         after.apply(try self.members("own", "b"))
         after.receiveReports(to: before)
-        #expect(after.inFlightElsewhere(0) == 40)
-        #expect(after.inFlightElsewhere(1) == 0)
+        #expect(after.remoteInFlightCount(0) == 40)
+        #expect(after.remoteInFlightCount(1) == 0)
         let slots = try #require(after.shared.slots)
         // Half of what is left.
         #expect((0..<200).prefix { _ in slots.acquire() }.count == 31)
@@ -219,20 +219,20 @@ import Testing
 
     @Test func a_pool_of_an_ingress_reports_nothing_until_its_first_request() throws {
         let supervisor = try self.poolOfIngress()
-        let side = self.side(of: supervisor, among: try self.members("own", "other"))
+        let bridge = self.bridge(of: supervisor, among: try self.members("own", "other"))
         supervisor.receive(.init(counts: []), from: "other", at: supervisor.now())
-        #expect(side.load(at: supervisor.now()).counts.isEmpty && supervisor.coordinator == nil)
+        #expect(bridge.load(at: supervisor.now()).counts.isEmpty && supervisor.coordinator == nil)
         _ = self.picks(supervisor, 3)
-        #expect(side.load(at: supervisor.now()).inFlight == 3)
+        #expect(bridge.load(at: supervisor.now()).inFlight == 3)
         // The other member's last report counts at once, and a reload does not make the pool an unused one again.
         #expect(supervisor.coordinator?.policy.isCoordinated == true)
         #expect(try self.poolOfIngress("keepalive: 1", previous: supervisor).coordinator != nil)
     }
 
-    @Test func such_a_pool_goes_by_the_work_of_others_from_their_first_report_on() throws {
+    @Test func an_ingress_pool_uses_remote_load_from_the_first_report() throws {
         let supervisor = try self.poolOfIngress()
         supervisor.apply(try self.members("own", "other"))
-        self.tell(supervisor, [50, 0], from: "other")
+        self.sendReport(supervisor, [50, 0], from: "other")
         _ = supervisor.refresh(at: supervisor.now())
         #expect(self.picks(supervisor, 5) == [0, 5])
         #expect(try self.poolOfIngress("max_connections: 5").coordinator != nil)
@@ -244,7 +244,7 @@ import Testing
             (1...32).map { "'127.0.0.1:\($0)'" }.joined(separator: ", "),
             "keepalive: 1"
         )
-        _ = self.side(of: supervisor, among: try self.members("own", "a", "b"))
+        _ = self.bridge(of: supervisor, among: try self.members("own", "a", "b"))
         let before = try #require(supervisor.coordinator?.policy.ranks)
         _ = supervisor.refresh(at: supervisor.now())
         #expect(supervisor.coordinator?.policy.ranks != before)

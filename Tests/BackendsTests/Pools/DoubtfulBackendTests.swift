@@ -17,10 +17,10 @@ import Testing
         return supervisor
     }
 
-    private func hear(_ supervisor: PoolSupervisor, of backend: Int, isUp: Bool) {
+    private func receiveReports(_ supervisor: PoolSupervisor, of backend: Int, isUp: Bool) {
         let observation = ClusterHealthState.Observation(isUp: isUp, streak: 1, age: .zero)
         for member in ["a", "b"] {
-            _ = supervisor.backends[backend].verdict?.heard(from: member, observation, now: supervisor.now())
+            _ = supervisor.backends[backend].verdict?.receiveReport(from: member, observation, now: supervisor.now())
         }
         supervisor.update()
     }
@@ -32,14 +32,14 @@ import Testing
     private func usable(_ supervisor: PoolSupervisor) -> [Bool] { supervisor.backends.map(\.isUsable) }
 
     /// Fails this many local checks, then has the other members report the backend as down.
-    private func lose(_ backend: Int, failures: Int, _ supervisor: PoolSupervisor) {
-        self.hear(supervisor, of: backend, isUp: true)
+    private func markDown(_ backend: Int, failures: Int, _ supervisor: PoolSupervisor) {
+        self.receiveReports(supervisor, of: backend, isUp: true)
         var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
         for isSuccess in [true] + Array(repeating: false, count: failures) {
             _ = history.record(isSuccess: isSuccess)
-            _ = supervisor.backends[backend].verdict?.checked(history, now: supervisor.now())
+            _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
         }
-        self.hear(supervisor, of: backend, isUp: false)
+        self.receiveReports(supervisor, of: backend, isUp: false)
     }
 
     @Test("a backend that just served a request follows the local thresholds")
@@ -50,8 +50,8 @@ import Testing
         _ = history.record(isSuccess: false)
         let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
         for backend in 0..<2 {
-            self.hear(supervisor, of: backend, isUp: true)
-            _ = supervisor.backends[backend].verdict?.checked(history, now: supervisor.now())
+            self.receiveReports(supervisor, of: backend, isUp: true)
+            _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
             _ = supervisor.receive(down, about: backend, from: "a")
         }
         supervisor.shared.backends[0].streak.recordSuccess()
@@ -63,15 +63,15 @@ import Testing
     func last() throws {
         let supervisor = try self.supervisor(backends: 2)
         defer { supervisor.stop() }
-        for backend in 0..<2 { self.lose(backend, failures: 0, supervisor) }
+        for backend in 0..<2 { self.markDown(backend, failures: 0, supervisor) }
         #expect(self.usable(supervisor) == [true, true])
-        self.lose(0, failures: 1, supervisor)
+        self.markDown(0, failures: 1, supervisor)
         #expect(self.states(supervisor) == [.down, .up] && self.usable(supervisor) == [false, true])
-        self.lose(1, failures: 1, supervisor)
+        self.markDown(1, failures: 1, supervisor)
         #expect(self.states(supervisor) == [.down, .down] && self.usable(supervisor) == [true, true])
-        self.lose(0, failures: 3, supervisor)
+        self.markDown(0, failures: 3, supervisor)
         #expect(self.usable(supervisor) == [false, true])
-        self.lose(1, failures: 3, supervisor)
+        self.markDown(1, failures: 3, supervisor)
         #expect(self.usable(supervisor) == [false, false])
     }
 
@@ -89,14 +89,14 @@ import Testing
     func responseTimeout(hasPassiveHealth: Bool) throws {
         let supervisor = try self.supervisor(backends: 1)
         defer { supervisor.stop() }
-        self.lose(0, failures: 3, supervisor)
+        self.markDown(0, failures: 3, supervisor)
         #expect(!self.isUsable(after: .response, supervisor))
         let backend = supervisor.shared.backends[0]
         backend.streak.recordSuccess()
         for _ in 0..<5 {
             #expect(self.isUsable(after: .response, supervisor))
             if hasPassiveHealth { _ = backend.streak.recordFailure(threshold: 5) }
-            backend.requestFailed(hasPassiveHealth ? .status(503) : .late)
+            backend.requestFailed(hasPassiveHealth ? .status(503) : .timeout)
         }
         #expect(!self.isUsable(after: .response, supervisor))
         backend.streak.recordSuccess()
@@ -107,7 +107,7 @@ import Testing
     func connectTimeout() throws {
         let supervisor = try self.supervisor(backends: 1)
         defer { supervisor.stop() }
-        self.lose(0, failures: 3, supervisor)
+        self.markDown(0, failures: 3, supervisor)
         for _ in 0..<3 {
             supervisor.shared.backends[0].streak.recordSuccess()
             #expect(self.isUsable(after: .connect, supervisor))
@@ -119,12 +119,12 @@ import Testing
     func ownThreshold() throws {
         let supervisor = try self.supervisor(backends: 1)
         defer { supervisor.stop() }
-        self.lose(0, failures: 2, supervisor)
+        self.markDown(0, failures: 2, supervisor)
         #expect(supervisor.backends[0].verdict?.state == .down && self.usable(supervisor) == [true])
         var history = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
         for _ in 1...3 { _ = history.record(isSuccess: false) }
-        supervisor.found(history, of: 0, reason: "status 503")
-        supervisor.endTurn()
+        supervisor.applyCheckHistory(history, of: 0, reason: "status 503")
+        supervisor.runPendingTasks()
         #expect(self.usable(supervisor) == [false])
     }
 }

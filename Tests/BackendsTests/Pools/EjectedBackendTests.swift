@@ -25,8 +25,8 @@ import Testing
         var history = CheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
         for isSuccess in results {
             _ = history.record(isSuccess: isSuccess)
-            supervisor.found(history, of: 0, reason: "no connection")
-            supervisor.endTurn()
+            supervisor.applyCheckHistory(history, of: 0, reason: "no connection")
+            supervisor.runPendingTasks()
         }
     }
 
@@ -35,8 +35,8 @@ import Testing
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
         self.check(supervisor, true)
-        supervisor.failuresReached(backend: supervisor.roster.backends[0], .connection(.connectionRefused))
-        supervisor.endTurn()
+        supervisor.failureThresholdReached(backend: supervisor.backendList.backends[0], .connection(.connectionRefused))
+        supervisor.runPendingTasks()
         #expect(supervisor.backends[0].state == .ejected)
         self.check(supervisor, false, false, false)
         #expect(supervisor.backends[0].state == .down)
@@ -46,8 +46,8 @@ import Testing
 
     /// Makes the first backend reach the failure threshold with this failure.
     private func fail(_ supervisor: PoolSupervisor, _ failure: BackendFailure) {
-        supervisor.failuresReached(backend: supervisor.roster.backends[0], failure)
-        supervisor.endTurn()
+        supervisor.failureThresholdReached(backend: supervisor.backendList.backends[0], failure)
+        supervisor.runPendingTasks()
         #expect(supervisor.backends[0].state == .ejected)
     }
 
@@ -85,7 +85,7 @@ import Testing
 
     @Test(
         "an ejection for other failures is not ended by a passed check",
-        arguments: [BackendFailure.status(503), .late, .invalid, .connection(.connectTimeout)]
+        arguments: [BackendFailure.status(503), .timeout, .invalid, .connection(.connectTimeout)]
     )
     func stays(failure: BackendFailure) throws {
         let supervisor = try self.supervisor()

@@ -36,7 +36,7 @@ struct FirstCheckTests {
         for (backend, isSuccess) in [true, false].enumerated() {
             var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
             _ = history.record(isSuccess: isSuccess)
-            _ = supervisor.backends[backend].verdict?.checked(history, now: supervisor.now())
+            _ = supervisor.backends[backend].verdict?.recordCheck(history, now: supervisor.now())
             #expect(unchecked() == 1 - backend)
         }
         #expect(supervisor.backends.map(\.isUsable) == [true, false])

@@ -18,7 +18,7 @@ import Testing
         port: Int = 1_000
     ) throws -> UInt64 {
         let client = RequestClient(try SocketAddress(ipAddress: client, port: port), isSecure: false)
-        let key = Sample.withRequest(line: line, fields: fields) { source.key(RequestView($0, $1, client: client)) }
+        let key = Sample.withRequest(line: line, headers: fields) { source.key(RequestView($0, $1, client: client)) }
         return try #require(key)
     }
 
@@ -41,7 +41,7 @@ import Testing
         #expect(try self.key(.path, line: "GET http://h/a?c HTTP/1.1") == self.key(.path))
     }
 
-    @Test func what_a_client_says_of_itself_is_no_key() throws {
+    @Test func untrusted_forwarding_headers_are_not_hashed() throws {
         for name in ["X-Forwarded-For", "X-Real-IP"] {
             let source = HashKeySource.header(RequestHeaderLookup(name))
             #expect(try self.key(source, fields: ["\(name): 9.9.9.9"]) == self.key(source))
@@ -84,7 +84,7 @@ import Testing
             Issue.record("hash keys are mixed up")
             return
         }
-        let value = Sample.withRequest(fields: ["x-user: anna"]) { parser, bytes in
+        let value = Sample.withRequest(headers: ["x-user: anna"]) { parser, bytes in
             field.withFirst(in: RequestView(parser, bytes)) { text($0) }
         }
         #expect(value == "anna")

@@ -29,13 +29,13 @@ import Testing
         #expect(!shared.enterQueue(loop: 2, since: 1))
     }
 
-    @Test func a_limit_of_none_refuses_everybody() {
+    @Test func a_zero_limit_rejects_all_requests() {
         let shared = self.shared(limit: 0)
         #expect(!shared.enterQueue(loop: 0, since: 1))
         #expect(shared.waiting == 0 && shared.loopWithOldest(preferring: 0) == nil)
     }
 
-    @Test func whoever_was_refused_is_on_no_loop() {
+    @Test func a_rejected_request_is_not_tracked_on_any_loop() {
         let shared = self.shared(limit: 1)
         #expect(shared.enterQueue(loop: 1, since: 1))
         for _ in 0..<5 { #expect(!shared.enterQueue(loop: 2, since: 1)) }
@@ -60,7 +60,7 @@ import Testing
         #expect(shared.loopWithOldest(preferring: 2) == 0)
     }
 
-    @Test func room_that_one_loop_cannot_use_goes_from_loop_to_loop_and_ends_there() {
+    @Test func an_unusable_slot_is_offered_to_each_loop_once() {
         let shared = self.shared(limit: 100, loops: 5)
         for (loop, time) in [(0, 30), (1, 20), (3, 20), (4, 40)] as [(Int, UInt64)] {
             _ = shared.enterQueue(loop: loop, since: time)
@@ -70,16 +70,16 @@ import Testing
         #expect(order.prefix(9).map { $0 } == [2, 1, 3, 0, 4])
     }
 
-    @Test func somebody_waits_or_nobody() {
+    @Test func waiters_are_detected_after_a_release() {
         let shared = self.shared()
-        #expect(!shared.someoneWaitsAfterRelease())
+        #expect(!shared.hasWaitersAfterRelease())
         _ = shared.enterQueue(loop: 0, since: 1)
-        #expect(shared.someoneWaitsAfterRelease())
+        #expect(shared.hasWaitersAfterRelease())
         shared.leaveQueue(loop: 0, oldest: .max)
-        #expect(!shared.someoneWaitsAfterRelease())
+        #expect(!shared.hasWaitersAfterRelease())
     }
 
-    @Test func the_limit_holds_whoever_enters_at_the_same_time() async {
+    @Test func the_limit_holds_under_concurrency() async {
         let shared = self.shared(limit: 10, loops: 4)
         let counts = Counts()
         await withTaskGroup(of: Void.self) { group in
@@ -99,8 +99,8 @@ import Testing
     }
 
     @Test func only_a_limit_on_connections_makes_requests_wait() {
-        #expect(!self.shared().roster.hasLimits)
-        #expect(self.shared(maxConnections: 3).roster.hasLimits)
+        #expect(!self.shared().backendList.hasLimits)
+        #expect(self.shared(maxConnections: 3).backendList.hasLimits)
     }
 
     @Test func backends_with_a_check_begin_unchecked() {

@@ -35,7 +35,7 @@ struct SharedRampTests {
         defer { supervisor.stop() }
         #expect(self.hear(supervisor, upFor: .zero))
         supervisor.update()
-        #expect(supervisor.warmth(0, now: supervisor.now()) < 0.2)
+        #expect(supervisor.slowStartFactor(0, now: supervisor.now()) < 0.2)
         #expect(!supervisor.isRampStale)
         #expect(!self.hear(supervisor, upFor: nil))
         #expect(supervisor.isRampStale)

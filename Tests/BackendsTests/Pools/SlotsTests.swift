@@ -9,15 +9,15 @@ import Testing
         let value = Atomic<Int>(0)
     }
 
-    @Test func there_are_as_many_as_the_limit_says() {
+    @Test func slots_can_be_acquired_up_to_the_limit() {
         let slots = SlotCounter(limit: 2)
         #expect([slots.acquire(), slots.acquire(), slots.acquire()] == [true, true, false])
-        #expect(slots.count == 2 && !slots.hasRoom)
+        #expect(slots.count == 2 && !slots.hasFreeSlot)
         slots.release()
-        #expect(slots.hasRoom && slots.acquire() && !slots.acquire())
+        #expect(slots.hasFreeSlot && slots.acquire() && !slots.acquire())
     }
 
-    @Test func a_lower_limit_takes_nothing_away() {
+    @Test func lowering_the_limit_keeps_acquired_slots() {
         let slots = SlotCounter()
         for _ in 0..<5 { #expect(slots.acquire()) }
         #expect(!slots.setLimit(3))
@@ -30,7 +30,7 @@ import Testing
         #expect(slots.acquire())
     }
 
-    @Test func the_limit_holds_whoever_takes_at_the_same_time() async {
+    @Test func the_limit_holds_under_concurrency() async {
         let slots = SlotCounter(limit: 3)
         let most = Peak()
         await withTaskGroup(of: Void.self) { group in

@@ -28,7 +28,7 @@ struct SnapshotTests {
     private func found(_ isUp: Bool, _ backend: Int, _ supervisor: PoolSupervisor) {
         var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
         _ = history.record(isSuccess: isUp)
-        supervisor.found(history, of: backend, reason: "status 503")
+        supervisor.applyCheckHistory(history, of: backend, reason: "status 503")
     }
 
     @Test("changes in one event loop iteration share a snapshot")
@@ -37,7 +37,7 @@ struct SnapshotTests {
         defer { supervisor.stop() }
         for backend in 0..<9 { self.found(backend != 4, backend, supervisor) }
         #expect(self.published.snapshots.isEmpty)
-        supervisor.endTurn()
+        supervisor.runPendingTasks()
         #expect(self.published.snapshots.map(\.isUsable) == [(0..<9).map { $0 != 4 }])
         supervisor.advanceTime(by: .seconds(1))
         #expect(self.published.snapshots.count == 1)
@@ -49,15 +49,15 @@ struct SnapshotTests {
         defer { supervisor.stop() }
         // The first backend is urgent, since requests are waiting for it.
         self.found(true, 0, supervisor)
-        supervisor.endTurn()
+        supervisor.runPendingTasks()
         #expect(self.published.snapshots.last?.isUsable.count(where: \.self) == 1)
         for backend in 1..<500 {
             self.found(true, backend, supervisor)
-            supervisor.endTurn()
+            supervisor.runPendingTasks()
         }
         #expect(self.published.snapshots.count == 1)
         self.found(false, 0, supervisor)
-        supervisor.endTurn()
+        supervisor.runPendingTasks()
         #expect(self.published.snapshots.count == 2 && self.published.snapshots[1].isUsable.first == false)
         #expect(self.published.snapshots[1].isUsable.count(where: \.self) == 499)
         self.found(true, 500, supervisor)

@@ -28,10 +28,10 @@ struct SupervisedBackendTests {
         for (index, isSuccess) in [false, true, true, true].enumerated() {
             var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
             _ = history.record(isSuccess: isSuccess)
-            supervisor.found(history, of: index, reason: "status 503")
+            supervisor.applyCheckHistory(history, of: index, reason: "status 503")
         }
-        supervisor.failuresReached(backend: supervisor.backends[1].shared, .connection(.connectionRefused))
-        supervisor.endTurn()
+        supervisor.failureThresholdReached(backend: supervisor.backends[1].shared, .connection(.connectionRefused))
+        supervisor.runPendingTasks()
         let none = BackendOverrides()
         supervisor.apply([none, none, BackendOverrides(drain: Self.drain), none])
         return supervisor
@@ -41,7 +41,7 @@ struct SupervisedBackendTests {
     private func expectKept(_ supervisor: PoolSupervisor) {
         #expect(supervisor.backends.map(\.state) == [.up, .unchecked, .draining, .ejected, .down])
         #expect(supervisor.backends.map(\.checkCounts.ejections) == [0, 0, 0, 1, 0])
-        let causes = supervisor.backends.map { $0.causes.first?.text }
+        let causes = supervisor.backends.map { $0.causes.first?.message }
         #expect(causes[4] == "status 503" && causes[3]?.contains("consecutive failures") == true)
         #expect(causes.prefix(3) == [nil, nil, nil])
         #expect(supervisor.backends.map { $0.joinedAt != nil } == [false, true, false, false, false])
@@ -71,7 +71,7 @@ struct SupervisedBackendTests {
         let kept = supervisor.backends.map { $0.checker.map { ObjectIdentifier($0) } }
         #expect([kept[4], kept[3], kept[2], kept[0]] == checkers)
         supervisor.change(to: Array(list.prefix(3))) { _ in nil }
-        #expect(supervisor.formerChecks.ejections == 1)
+        #expect(supervisor.removedCheckCounts.ejections == 1)
     }
 
     @Test("is reset by a different kind of check, but backends in use keep serving")

@@ -11,13 +11,13 @@ import Testing
         self.key.seal(.init(tag: self.key.tag(of: "b1"), issued: issued))
     }
 
-    @Test func what_was_signed_is_read_again() {
+    @Test func a_signed_cookie_round_trips() {
         let content = StickyKey.Content(tag: self.key.tag(of: "b1"), issued: .max)
         #expect(self.key.open(self.key.seal(content)) == content)
         #expect(self.key.tag(of: "b1") != self.key.tag(of: "b2"))
     }
 
-    @Test func another_key_pool_or_name_reads_nothing_and_has_other_tags() {
+    @Test func cookies_and_tags_are_bound_to_key_pool_and_name() {
         let others = [
             StickyKey(secret: SymmetricKey(data: Array(repeating: UInt8(7), count: 32)), pool: "api", cookie: "apus"),
             StickyKey(secret: Self.secret, pool: "web", cookie: "apus"),
@@ -31,7 +31,7 @@ import Testing
         }
     }
 
-    @Test func every_changed_bit_and_every_other_length_is_refused() {
+    @Test func any_changed_bit_or_length_is_rejected() {
         let sealed = self.sealed()
         for bit in 0..<(sealed.count * 8) {
             var changed = sealed
@@ -42,7 +42,7 @@ import Testing
         #expect(self.key.open(sealed + [0]) == nil)
     }
 
-    @Test func a_cookie_tells_nothing_of_its_backend() {
+    @Test func a_cookie_does_not_reveal_its_backend() {
         let sealed = self.sealed()
         let name = Array("b1".utf8)
         #expect(!zip(sealed, sealed.dropFirst()).contains { [$0.0, $0.1] == name })

@@ -46,13 +46,13 @@ import Testing
     /// Returns the session that a table reads from these Cookie headers.
     private func read(_ table: StickyTable, _ cookies: String..., now: UInt32 = now) throws -> StickySession {
         try #require(
-            Sample.withRequest(fields: cookies.map { "Cookie: \($0)" }) { table.read($0, $1, now: now) }
+            Sample.withRequest(headers: cookies.map { "Cookie: \($0)" }) { table.read($0, $1, now: now) }
         )
     }
 
     /// The cookie for a backend as a client sends it.
     private func cookie(_ table: StickyTable, _ backend: Int, now: UInt32 = now) throws -> String {
-        let line = String(decoding: table.lines(backend: backend, now: now, isSecure: false), as: UTF8.self)
+        let line = String(decoding: table.responseHeaders(backend: backend, now: now, isSecure: false), as: UTF8.self)
         let value = try #require(line.split(separator: ";").first?.dropFirst("Set-Cookie: ".count))
         return String(value)
     }
@@ -61,7 +61,7 @@ import Testing
         let (one, other) = (try Self.table(), try Self.table(backends: ["c", "x", "b"]))
         for backend in 0..<3 {
             let session = try self.read(one, "x=1; \(try self.cookie(one, backend)); y=2")
-            #expect(session.backend == backend && session.result == .kept && session.hasCookie && !session.isOld)
+            #expect(session.backend == backend && session.result == .kept && session.hasCookie && !session.needsRenewal)
         }
         #expect(try self.read(other, self.cookie(one, 2)).backend == 0)
     }
@@ -71,22 +71,22 @@ import Testing
         let entries = ["1:80": "app:80", "2:80": "app:80"]
         let after = try Self.table(backends: ["x", "1:80", "2:80"], entries: entries)
         let session = try self.read(after, self.cookie(before, 0))
-        #expect(session.backend == nil && session.entry == [1, 2] && session.result == .kept)
-        let choices = (0..<64).compactMap { after.choice(of: session.entry, key: $0 &* 0x9E37_79B9) }
+        #expect(session.backend == nil && session.entryBackends == [1, 2] && session.result == .kept)
+        let choices = (0..<64).compactMap { after.chooseBackend(of: session.entryBackends, key: $0 &* 0x9E37_79B9) }
         #expect(Set(choices) == [1, 2])
         // Removing one backend does not move the other backends' sessions.
         for key in (0..<64).map({ UInt64($0) &* 0x9E37_79B9 }) {
-            let choice = after.choice(of: [0, 1, 2], key: key)
-            if choice != 0 { #expect(after.choice(of: [1, 2], key: key) == choice) }
+            let choice = after.chooseBackend(of: [0, 1, 2], key: key)
+            if choice != 0 { #expect(after.chooseBackend(of: [1, 2], key: key) == choice) }
         }
     }
 
-    @Test func a_cookie_of_a_backend_that_only_others_know_yet_stays() throws {
+    @Test func a_cookie_for_a_backend_known_only_to_other_nodes_is_kept() throws {
         let knowing = try Self.table(backends: ["a", "new"])
         let cookie = try self.cookie(knowing, 1)
         let other = try Self.table(backends: ["a", "b"], isShared: true)
         let session = try self.read(other, cookie)
-        #expect(session.isKnownElsewhere && session.result == .removed && session.substituteKey != nil)
+        #expect(session.isKnownElsewhere && session.result == .removed && session.fallbackKey != nil)
         // By then every node would know the backend.
         #expect(try !self.read(other, cookie, now: Self.now + 60).isKnownElsewhere)
         // This does not apply to a standalone node, or to one that saw the backend's removal.
@@ -104,7 +104,7 @@ import Testing
         #expect(session.backend == nil && session.result == .new && !session.hasCookie)
     }
 
-    @Test func what_was_not_signed_for_this_pool_leads_nowhere() throws {
+    @Test func a_cookie_not_signed_for_this_pool_is_invalid() throws {
         let table = try Self.table()
         let good = try self.cookie(table, 1)
         let bad = [
@@ -117,16 +117,16 @@ import Testing
         }
     }
 
-    @Test func a_backend_that_is_not_there_any_more_is_told_apart() throws {
+    @Test func a_removed_backend_is_reported_as_removed() throws {
         let session = try self.read(try Self.table(backends: ["a", "c"]), self.cookie(try Self.table(), 1))
         #expect(session.backend == nil && session.result == .removed)
     }
 
-    @Test func a_cookie_ends_and_is_renewed_after_half_its_life() throws {
+    @Test func a_cookie_expires_and_is_renewed_at_half_its_ttl() throws {
         let table = try Self.table()
         let cookie = try self.cookie(table, 1)
-        #expect(try !self.read(table, cookie, now: Self.now + 1_799).isOld)
-        #expect(try self.read(table, cookie, now: Self.now + 1_800).isOld)
+        #expect(try !self.read(table, cookie, now: Self.now + 1_799).needsRenewal)
+        #expect(try self.read(table, cookie, now: Self.now + 1_800).needsRenewal)
         #expect(try self.read(table, cookie, now: Self.now + 3_600).backend == 1)
         let late = try self.read(table, cookie, now: Self.now + 3_601)
         #expect(late.backend == nil && late.result == .invalid)
@@ -134,21 +134,21 @@ import Testing
         #expect(try self.read(table, cookie, now: Self.now - 100).backend == 1)
     }
 
-    @Test func a_cookie_without_a_life_never_ends() throws {
+    @Test func a_session_cookie_never_expires() throws {
         let table = try Self.table(Self.own(nil))
         let session = try self.read(table, self.cookie(table, 1, now: 0), now: .max)
-        #expect(session.backend == 1 && !session.isOld)
+        #expect(session.backend == 1 && !session.needsRenewal)
     }
 
-    @Test func an_old_key_is_accepted_and_its_cookie_written_anew() throws {
+    @Test func a_cookie_with_an_old_key_is_accepted_and_reissued() throws {
         let (old, both) = (try Self.table(keys: 1), try Self.table(keys: 2, 1))
         let session = try self.read(both, self.cookie(old, 1))
-        #expect(session.backend == 1 && session.isOld)
+        #expect(session.backend == 1 && session.needsRenewal)
         #expect(try self.read(try Self.table(keys: 2), self.cookie(both, 1)).backend == 1)
         #expect(try self.read(old, self.cookie(both, 1)).result == .invalid)
     }
 
-    @Test func of_several_cookies_the_first_good_one_counts_and_few_are_looked_at() throws {
+    @Test func the_first_valid_cookie_among_the_first_few_wins() throws {
         let table = try Self.table()
         let (one, two) = (try self.cookie(table, 1), try self.cookie(table, 2))
         #expect(try self.read(table, "apus=forged; \(one)", two).backend == 1)
@@ -159,20 +159,20 @@ import Testing
 
     @Test func a_domain_may_depend_on_the_request() throws {
         let table = try Self.table(Self.own(nil) { $0.domain = "${header:x-domain}" })
-        #expect(table.hasDomain)
+        #expect(table.hasDynamicDomain)
         let domains = ["X-Domain: a.example": "; Domain=a.example", "X-Domain: a; Secure": "", "X: y": ""]
         for (field, domain) in domains {
-            let found = Sample.withRequest(fields: [field]) { table.domain(for: RequestView($0, $1)) }
+            let found = Sample.withRequest(headers: [field]) { table.domain(for: RequestView($0, $1)) }
             #expect(found == Array(domain.utf8))
         }
-        let line = table.lines(backend: 0, now: 1, isSecure: false, domain: Array("; Domain=a.example".utf8))
+        let line = table.responseHeaders(backend: 0, now: 1, isSecure: false, domain: Array("; Domain=a.example".utf8))
         #expect(String(decoding: line, as: UTF8.self).contains("; Domain=a.example; Path=/; HttpOnly"))
     }
 
-    @Test func the_line_says_what_is_configured() throws {
+    @Test func set_cookie_has_the_configured_attributes() throws {
         func line(_ sticky: StickySettings, isSecure: Bool) throws -> String {
             let text = String(
-                decoding: try Self.table(sticky).lines(backend: 0, now: 1, isSecure: isSecure),
+                decoding: try Self.table(sticky).responseHeaders(backend: 0, now: 1, isSecure: isSecure),
                 as: UTF8.self
             )
             return String(text[(text.firstIndex(of: ";") ?? text.startIndex)...])
@@ -194,7 +194,7 @@ import Testing
         #expect(try line(none, isSecure: false) == "; Path=/; HttpOnly; SameSite=None; Secure\(rest)")
     }
 
-    @Test func an_applications_cookie_leads_by_its_tag() throws {
+    @Test func an_application_cookie_routes_by_its_tag() throws {
         let sticky = StickySettings(kind: .appCookie("sid"), keyFile: nil, drainDeadline: .zero)
         let table = try Self.table(sticky)
         let tag = String(decoding: table.sessionTag(backend: 2), as: UTF8.self)
@@ -203,13 +203,13 @@ import Testing
         let plain = try self.read(table, "sid=abc")
         #expect(plain.backend == nil && plain.result == .new && plain.hasCookie)
         // The fallback key is the same with a valid tag, an invalid tag or none.
-        #expect(plain.substituteKey != nil && plain.substituteKey == session.substituteKey)
+        #expect(plain.fallbackKey != nil && plain.fallbackKey == session.fallbackKey)
         let forged = try self.read(table, "sid=apus1.AAAAAAAAAAAAAAAA~abc")
-        #expect(forged.backend == nil && forged.result == .invalid && forged.substituteKey == plain.substituteKey)
-        #expect(try self.read(table, "x=1").substituteKey == nil)
+        #expect(forged.backend == nil && forged.result == .invalid && forged.fallbackKey == plain.fallbackKey)
+        #expect(try self.read(table, "x=1").fallbackKey == nil)
     }
 
-    @Test(arguments: 0..<10) func noise_leads_nowhere(seed: Int) throws {
+    @Test(arguments: 0..<10) func random_values_match_no_backend(seed: Int) throws {
         var random = FastGenerator(seed: UInt64(seed))
         let table = try Self.table()
         let alphabet = Array("ABCabc0189-_=~.")

@@ -11,7 +11,7 @@ import Testing
         PickTable.Backend(name: name, weight: 1, isUsable: true, load: load, maxConnections: max)
     }
 
-    @Test func what_others_told_of_backends_that_stay_is_kept() {
+    @Test func peer_counts_of_remaining_backends_are_kept() {
         let loads = (0..<3).map { _ in BackendLoad() }
         let before = [backend("x", loads[0], max: 9), backend("y", loads[1], max: 9)]
         var old = PoolCoordinator(node: "a", backends: before)
@@ -24,7 +24,7 @@ import Testing
         // Replace the first backend and keep the second.
         let after = [backend("z", loads[2], max: 9), backend("y", loads[1], max: 9)]
         var new = PoolCoordinator(node: "a", backends: after)
-        new.takeOver(from: old, indices: [nil, 1], members: members, now: .seconds(1))
+        new.inheritState(from: old, indices: [nil, 1], members: members, now: .seconds(1))
         #expect(new.policy.isCoordinated && new.policy.nodeCount == 3)
         #expect([new.policy.reported(0), new.policy.reported(1)] == [0, 10])
         #expect(new.policy.remaining == [0, 10])
@@ -33,13 +33,13 @@ import Testing
         #expect(rate == 4)
     }
 
-    @Test func reports_about_a_list_that_was_empty_hold_for_the_backends_that_come() {
+    @Test func reports_for_an_empty_list_apply_to_new_backends() {
         var old = PoolCoordinator(node: "a", backends: [])
         old.setMembers(members)
         for member in ["b", "c"] { old.receive(.init(counts: [], arrivalRate: 9), from: member, now: .seconds(1)) }
         let after = (0..<9).map { backend("\($0)", BackendLoad(), max: 9) }
         var new = PoolCoordinator(node: "a", backends: after)
-        new.takeOver(from: old, indices: after.map { _ in nil }, members: members, now: .seconds(1))
+        new.inheritState(from: old, indices: after.map { _ in nil }, members: members, now: .seconds(1))
         new.refresh(now: .seconds(2))
         #expect(new.policy.isCoordinated && new.policy.remaining == after.map { _ in 0 })
         new.receive(.init(counts: [.init(backend: 8, inFlight: 3)]), from: "b", now: .seconds(2))
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 7, 100])
-    func a_backend_that_only_one_member_knows_gets_all_that_it_may_have(max: Int) {
+    func sole_member_that_knows_a_backend_gets_its_full_limit(max: Int) {
         let load = BackendLoad()
         let backends = [backend("x", load, max: max)]
         var pool = PoolCoordinator(node: "a", backends: backends)

@@ -17,7 +17,7 @@ import Testing
         SimulatedNode.cluster(nodes, .leastConnections, backends, seed: seed)[0]
     }
 
-    @Test(arguments: 0..<60) func no_backend_with_a_share_and_room_is_less_loaded_for_it(seed: UInt64) {
+    @Test(arguments: 0..<60) func pick_has_the_lowest_load_relative_to_its_target(seed: UInt64) {
         var random = FastGenerator(seed: seed)
         let weights = randomWeights(count: 1 + random.below(150), max: 10, seed: seed)
         let node = node(backends(weights, maxConnections: 24), nodes: 3, seed: seed)
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    @Test func what_others_reported_is_avoided() {
+    @Test func backends_loaded_by_peers_are_avoided() {
         let node = node(backends([1, 1, 1, 1]))
         node.receive(report([10, 0, 10, 0]), from: "node-1", at: 0)
         node.refresh(at: 0)
@@ -105,7 +105,7 @@ import Testing
         #expect(zip(node.inFlight, weights).allSatisfy { abs($0 - 100 * $1) <= 4 })
     }
 
-    @Test func who_takes_no_work_gets_none() {
+    @Test func unusable_backends_get_no_traffic() {
         let node = node(backends([1, 1, 0, 1]))
         node.update { $0[1].isUsable = false }
         for now in 0..<50 {
@@ -132,7 +132,7 @@ import Testing
         #expect(node.acquire(tried: [0, 1, 2, 3]) == .none)
     }
 
-    @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100, 600]) func equals_have_equal_chances(count: Int) {
+    @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100, 600]) func ties_are_broken_uniformly(count: Int) {
         let node = node(backends(Array(repeating: 1, count: count)), nodes: 1)
         // Without peers there are no ranks, so all backends are equal. A report enables the targets.
         node.setMembers(["node-0", "node-1"])
@@ -151,7 +151,7 @@ import Testing
         }
     }
 
-    @Test func each_node_begins_where_the_others_do_not() {
+    @Test func nodes_start_with_different_backends() {
         let nodes = SimulatedNode.cluster(4, .leastConnections, backends(Array(repeating: 1, count: 40)))
         nodes.exchangeReports(at: 0)
         // With ten picks each, a node uses backends where it ranks first as long as any are free.
@@ -206,7 +206,7 @@ import Testing
         #expect(nodes[1].inFlight == [10, 10, 10])
     }
 
-    @Test func a_node_that_knows_nothing_of_the_others_keeps_to_an_equal_part() {
+    @Test func node_without_reports_uses_an_equal_share_of_the_limit() {
         let node = node(backends([1, 2], maxConnections: 10), nodes: 3)
         node.refresh(at: 0)
         while node.acquire() != .full {}

@@ -19,11 +19,11 @@ import Testing
     /// Requests come at random, ten a millisecond at random nodes, and hold their backend for 40 ms on average.
     ///
     /// `spacing`: Milliseconds between one node's reports and the next node's; 0 when all report at once.
-    static func unevenness(_ way: Strategy, nodes count: Int, spacing: Int, seed: UInt64) -> Double {
+    static func unevenness(_ strategy: Strategy, nodes count: Int, spacing: Int, seed: UInt64) -> Double {
         let backendCount = 20
         let backends = (0..<backendCount).map { backend("backend-\($0)") }
         let nodes = SimulatedNode.cluster(count, .leastConnections, backends, seed: seed)
-        if way == .own { for node in nodes { node.setMembers([node.name]) } }
+        if strategy == .own { for node in nodes { node.setMembers([node.name]) } }
         var random = FastGenerator(seed: seed)
         var told = nodes.map { _ in backends.map { _ in 0 } }
         var ends: [Int: [(node: Int, backend: Int, hold: Int)]] = [:]
@@ -44,7 +44,7 @@ import Testing
                 let number = random.below(count)
                 let hold = 1 + random.below(80)
                 var chosen = nodes[number].pick() ?? 0
-                if way == .sum {
+                if strategy == .sum {
                     nodes[number].table.release(chosen)
                     let own = nodes[number].inFlight
                     chosen = backends.indices.min { load($0) < load($1) } ?? 0

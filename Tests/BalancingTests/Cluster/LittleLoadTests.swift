@@ -46,7 +46,7 @@ import Testing
         arguments: [[3, 1, 1], [2, 1], [10, 1], [8, 4, 2, 1, 1], [100, 50, 50]],
         [(2, 1), (3, 1), (3, 2), (10, 1)]
     )
-    func each_backend_gets_its_part(weights: [Int], cluster: (nodes: Int, clients: Int)) {
+    func each_backend_gets_its_share(weights: [Int], cluster: (nodes: Int, clients: Int)) {
         for hold in [5, 20] {
             let shares = Self.shares(
                 weights: weights,
@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func a_backend_that_ramps_gets_its_part_too() {
+    @Test func backend_in_slow_start_gets_its_share() {
         let shares = Self.shares(weights: [1, 1, 1], nodes: 3, clients: 1, hold: 20, parts: [2: 0.25], seed: 1)
         #expect(abs(shares[2] - 0.25 / 2.25) < 0.05, "\(shares)")
     }

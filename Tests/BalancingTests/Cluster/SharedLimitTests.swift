@@ -3,7 +3,7 @@ import Base
 import Testing
 
 @Suite struct ClusterConnectionLimitTests {
-    @Test func who_takes_all_new_work_leaves_room_for_what_others_still_have() {
+    @Test func sole_active_node_leaves_room_for_draining_peers() {
         #expect(ClusterConnectionLimit().limit(max: 100, others: 30, nodes: 1, isKnown: true) == 70)
         #expect(ClusterConnectionLimit().limit(max: 100, others: 130, nodes: 1, isKnown: true) == 0)
     }

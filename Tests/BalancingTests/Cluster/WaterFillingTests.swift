@@ -18,7 +18,7 @@ import Testing
         return policy
     }
 
-    @Test func work_is_poured_to_one_level() {
+    @Test func targets_fill_backends_to_one_level() {
         var policy = policy(["x", "y", "z"])
         policy.setWeights([1, 1, 2])
         policy.receive(report([3, 0, 1]), from: "b", now: .zero)
@@ -68,7 +68,7 @@ import Testing
         }
     }
 
-    @Test func who_takes_no_work_gets_no_share_and_what_is_there_is_not_poured() {
+    @Test func unusable_backend_and_its_load_are_excluded() {
         var policy = policy(["x", "y", "z"])
         policy.setWeights([1, 0, 1])
         policy.receive(report([0, 0, 9]), from: "b", now: .zero)
@@ -132,7 +132,7 @@ import Testing
         #expect(names.indices.allSatisfy { with.reported($0) == 0 })
     }
 
-    @Test func a_member_that_began_anew_holds_nothing() {
+    @Test func restarted_member_has_no_load() {
         var policy = policy()
         policy.receive(report(names.map { _ in 5 }), from: "b", now: .zero)
         policy.receive(report(names.map { _ in 2 }), from: "c", now: .zero)
@@ -141,7 +141,7 @@ import Testing
         #expect(policy.reported(0) == 2)
     }
 
-    @Test func a_report_replaces_what_it_names_and_confirms_the_rest() {
+    @Test func partial_report_refreshes_the_omitted_counts() {
         var policy = policy(["x", "y"])
         for _ in 0..<200 { policy.recordHold(backend: 0, seconds: 0.1) }
         policy.receive(report([10, 20]), from: "b", now: .zero)
@@ -155,7 +155,7 @@ import Testing
         #expect(policy.reported(1) == 20)
     }
 
-    @Test func what_was_reported_decays_at_the_rate_at_which_exchanges_end_there() {
+    @Test func reported_counts_decay_at_the_completion_rate() {
         var policy = policy(["fast", "slow"])
         for _ in 0..<2000 {
             policy.recordHold(backend: 0, seconds: 0.01)
@@ -171,7 +171,7 @@ import Testing
         #expect(abs(slow - 98) < 0.5)
     }
 
-    @Test func what_others_have_sent_since_raises_the_level() {
+    @Test func unreported_peer_load_raises_the_level() {
         var policy = policy(["x", "y"])
         for _ in 0..<1000 { policy.recordHold(backend: 0, seconds: 0.1) }
         policy.receive(report([100, 0], rate: 1000), from: "b", now: .zero)
@@ -182,7 +182,7 @@ import Testing
         #expect(policy.targets[0] > 0.3)
     }
 
-    @Test func numbers_that_make_no_sense_do_no_harm() {
+    @Test func invalid_numbers_are_harmless() {
         var policy = policy(["x", "y"])
         let counts = [
             WaterFilling.Report.Count(backend: 7, inFlight: 1), .init(backend: -1, inFlight: 1),
@@ -221,7 +221,7 @@ import Testing
         #expect(MemberRanks.ranks(of: "a", among: ["d", "b", "c"], backends: backends) == ranks)
     }
 
-    @Test func a_member_that_takes_no_work_has_no_place() {
+    @Test func draining_member_has_no_rank() {
         var policy = WaterFilling(node: "a", backends: backends)
         policy.setMembers([.init(name: "a"), .init(name: "b"), .init(name: "c", takesWork: false)])
         #expect(policy.nodeCount == 2)

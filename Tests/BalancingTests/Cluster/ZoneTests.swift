@@ -3,7 +3,7 @@ import Testing
 @testable import Balancing
 
 @Suite struct ZoneTests {
-    private static let byLoadOrTurn: [BalancingAlgorithm] = [.roundRobin, .leastConnections, .random]
+    private static let nonHashAlgorithms: [BalancingAlgorithm] = [.roundRobin, .leastConnections, .random]
 
     /// Near and far backends, interleaved as far as possible.
     private func backends(near: Int, far: Int, usableNear: Int? = nil, max: Int? = nil) -> [PickTable.Backend] {
@@ -25,7 +25,7 @@ import Testing
         zip(pool.counts(picks: picks), pool.backends).reduce(0) { $0 + ($1.1.isNear ? $1.0 : 0) }
     }
 
-    @Test func who_is_near() {
+    @Test func near_backends_are_determined_by_zone() {
         #expect(ZonePlan.isNear(zones: ["a", "b", nil, "a"], own: "a") == [true, false, false, true])
         #expect(ZonePlan.isNear(zones: ["a", "b"], own: nil) == [true, true])
         #expect(ZonePlan.isNear(zones: ["a", "b"], own: "") == [true, true])
@@ -33,13 +33,13 @@ import Testing
         #expect(ZonePlan.isNear(zones: [nil, nil], own: "a") == [true, true])
     }
 
-    @Test(arguments: byLoadOrTurn) func the_own_zone_serves_while_it_can(algorithm: BalancingAlgorithm) {
+    @Test(arguments: nonHashAlgorithms) func local_zone_is_preferred(algorithm: BalancingAlgorithm) {
         // 8 of 10 are more than 71 %.
         let pool = TestPool(algorithm, backends(near: 10, far: 5, usableNear: 8))
         #expect(nearPart(pool, picks: 1000) == 1000)
     }
 
-    @Test(arguments: byLoadOrTurn, [1, 3, 5, 7])
+    @Test(arguments: nonHashAlgorithms, [1, 3, 5, 7])
     func the_rest_spills_over_in_exact_proportion(algorithm: BalancingAlgorithm, usable: Int) {
         let pool = TestPool(algorithm, backends(near: 10, far: 5, usableNear: usable))
         // The near tier gets 1.4 times its usable share over any run of requests.
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test func what_spills_over_and_what_stays_is_shared_out_by_weight() {
+    @Test func both_tiers_are_balanced_by_weight() {
         let pool = TestPool(.roundRobin, backends(near: 4, far: 3, usableNear: 2))
         pool.update { backends in
             for index in backends.indices where backends[index].name == "far-1" { backends[index].weight = 2 }
@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test func a_part_of_a_weight_counts_as_a_part_of_the_zone() {
+    @Test func reduced_weight_reduces_zone_capacity() {
         let pool = TestPool(.roundRobin, backends(near: 4, far: 4))
         pool.update { backends in
             for index in backends.indices where backends[index].isNear { backends[index].share = 0.5 }
@@ -69,8 +69,8 @@ import Testing
         #expect(nearPart(pool, picks: 1000) == 700)
     }
 
-    @Test(arguments: byLoadOrTurn)
-    func a_zone_without_room_or_health_leaves_it_to_the_others(algorithm: BalancingAlgorithm) {
+    @Test(arguments: nonHashAlgorithms)
+    func full_or_unhealthy_zone_fails_over(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, backends(near: 2, far: 2, max: 3))
         for _ in 0..<6 { _ = pool.acquire() }
         #expect(zip(pool.inFlight, pool.backends).allSatisfy { $0 == ($1.isNear ? 3 : 0) })
@@ -85,7 +85,7 @@ import Testing
         #expect(nearPart(dead, picks: 100) == 100)
     }
 
-    @Test(arguments: byLoadOrTurn)
+    @Test(arguments: nonHashAlgorithms)
     func a_retry_leaves_the_zone_when_all_of_it_was_tried(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, backends(near: 2, far: 2))
         let near = pool.backends.indices.filter { pool.backends[$0].isNear }
@@ -96,7 +96,7 @@ import Testing
         }
     }
 
-    @Test(arguments: hashAlgorithms) func keys_know_no_zones(algorithm: BalancingAlgorithm) {
+    @Test(arguments: hashAlgorithms) func hash_algorithms_ignore_zones(algorithm: BalancingAlgorithm) {
         let zoned = TestPool(algorithm, backends(near: 3, far: 3))
         let plain = TestPool(algorithm, backends(near: 3, far: 3).map { backend($0.name) })
         #expect(zoned.mapping(keys: 500) == plain.mapping(keys: 500))

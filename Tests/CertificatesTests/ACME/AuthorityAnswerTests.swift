@@ -12,7 +12,7 @@ import Testing
         var text: String
 
         var testDescription: String { "\(path): \(status) \(text.prefix(200))" }
-        var answer: ACMEOrderMachine.Response {
+        var response: ACMEOrderMachine.Response {
             .init(status: status, body: Array(text.utf8), location: "https://ca.test/\(path)")
         }
     }
@@ -22,13 +22,13 @@ import Testing
         var end: ACMEOrderMachine.Step
         var order: String?
         /// The most requests sent without a delay.
-        var haste = 0
+        var longestBurst = 0
         var requests = 0
     }
 
     private static let start = "https://ca.test"
     /// Shorter than in production, which is enough to detect a loop.
-    private static let patience = Duration.seconds(20)
+    private static let timeout = Duration.seconds(20)
 
     private let key: SigningKey
     private var authority: MockACMEServer
@@ -36,7 +36,7 @@ import Testing
     private var account: String? = "https://ca.test/account/7"
 
     init() throws {
-        key = try #require(SigningKey.make())
+        key = try #require(SigningKey.generate())
         authority = MockACMEServer(key: key)
         authority.hasAccount = true
     }
@@ -50,20 +50,20 @@ import Testing
         )
         var (attempt, time, inRow) = (Attempt(end: .registered), Duration.zero, 0)
         var step = machine.resume()
-        while time < Self.patience {
+        while time < Self.timeout {
             switch step {
             case .send(let request):
                 inRow += 1
                 attempt.requests += 1
-                attempt.haste = max(attempt.haste, inRow)
+                attempt.longestBurst = max(attempt.longestBurst, inRow)
                 guard inRow < 100 else { return attempt }
-                step = machine.received(authority.answer(request))
+                step = machine.received(authority.respond(request))
             case .wait(let pause):
                 time += pause
                 inRow = 0
                 step = machine.resume()
-            case .prove(let proofs):
-                authority.proofs += proofs
+            case .provision(let proofs):
+                authority.challengeResponses += proofs
                 step = machine.resume()
             case .registered, .issued, .failed:
                 (attempt.end, attempt.order) = (step, machine.order)
@@ -123,8 +123,8 @@ import Testing
         }
     }()
 
-    @Test(arguments: directories) mutating func a_directory_needs_three_URLs_only(saying: CannedResponse) {
-        authority.habits = [(saying.path, saying.answer)]
+    @Test(arguments: directories) mutating func a_directory_needs_three_URLs_only(canned: CannedResponse) {
+        authority.fixedResponses = [(canned.path, canned.response)]
         #expect(attempt(order: nil).end == .issued(MockACMEServer.certificate(0)))
     }
 
@@ -135,11 +135,11 @@ import Testing
         ]).map { CannedResponse(path: "new-account", text: $0) }
     }
 
-    @Test(arguments: accounts) mutating func an_account_in_any_state_leads_on(saying: CannedResponse) {
-        authority.habits = [(saying.path, saying.answer)]
+    @Test(arguments: accounts) mutating func any_account_status_is_handled(canned: CannedResponse) {
+        authority.fixedResponses = [(canned.path, canned.response)]
         account = nil
         let end = attempt(order: nil).end
-        if saying.text.contains("deactivated") || saying.text.contains("revoked") {
+        if canned.text.contains("deactivated") || canned.text.contains("revoked") {
             guard case .failed(let failure) = end else { return #expect(Bool(false), "\(end)") }
             #expect(failure.text.hasPrefix("ACME account is "))
         } else {
@@ -160,11 +160,11 @@ import Testing
         ]).map { CannedResponse(path: "order/0", text: $0) }
     }
 
-    @Test(arguments: orders) mutating func an_order_in_any_state_leads_on(saying: CannedResponse) throws {
-        authority.habits = [(saying.path, saying.answer)]
+    @Test(arguments: orders) mutating func any_order_status_is_handled(canned: CannedResponse) throws {
+        authority.fixedResponses = [(canned.path, canned.response)]
         let attempts = try #require(allAttempts())
-        #expect(attempts.allSatisfy { $0.haste <= 10 && $0.requests <= 30 })
-        #expect(authority.offences == [])
+        #expect(attempts.allSatisfy { $0.longestBurst <= 10 && $0.requests <= 30 })
+        #expect(authority.violations == [])
     }
 
     // MARK: RFC 8555, 7.1.4
@@ -188,11 +188,11 @@ import Testing
             + challenges.joined().compactMap { authorizations("pending", $0).first }
     }()
 
-    @Test(arguments: authorizations) mutating func an_authorization_in_any_state_leads_on(saying: CannedResponse) throws {
-        authority.habits = [(saying.path, saying.answer)]
+    @Test(arguments: authorizations) mutating func any_authorization_status_is_handled(canned: CannedResponse) throws {
+        authority.fixedResponses = [(canned.path, canned.response)]
         let attempts = try #require(allAttempts())
-        #expect(attempts.allSatisfy { $0.haste <= 10 && $0.requests <= 30 })
-        #expect(authority.offences == [])
+        #expect(attempts.allSatisfy { $0.longestBurst <= 10 && $0.requests <= 30 })
+        #expect(authority.violations == [])
     }
 
     // MARK: Intermediate proxies
@@ -205,56 +205,56 @@ import Testing
             .map { CannedResponse(path: path, status: $0, text: $1) }
     }
 
-    @Test(arguments: pages) mutating func a_page_of_a_proxy_stops_only_while_it_is_shown(saying: CannedResponse) {
-        authority.habits = [(saying.path, saying.answer)]
+    @Test(arguments: pages) mutating func an_order_recovers_after_a_proxy_error_page(canned: CannedResponse) {
+        authority.fixedResponses = [(canned.path, canned.response)]
         // Only the header of a nonce response matters.
-        authority.givesNonces = saying.path != "nonce"
+        authority.givesNonces = canned.path != "nonce"
         let first = attempt(order: nil)
-        #expect(first.haste <= 10)
-        authority.habits = []
+        #expect(first.longestBurst <= 10)
+        authority.fixedResponses = []
         authority.givesNonces = true
         let second = attempt(order: first.order)
         if case .issued = second.end {} else { Issue.record("\(second.end)") }
     }
 
-    @Test mutating func the_log_has_what_a_proxy_says() {
-        authority.habits = [("new-order", .init(status: 403, body: Array("<b>Blocked</b>\nby policy".utf8)))]
+    @Test mutating func the_error_includes_the_text_of_a_proxy_page() {
+        authority.fixedResponses = [("new-order", .init(status: 403, body: Array("<b>Blocked</b>\nby policy".utf8)))]
         #expect(reason(attempt(order: nil)) == "status 403, Blocked by policy")
     }
 
     // MARK: Permanent failures
 
-    @Test mutating func an_order_that_is_over_fails_with_what_the_authority_says() {
+    @Test mutating func an_invalid_order_fails_with_the_servers_reason() {
         let over =
             #"{"status":"invalid","expires":"2026-12-24T00:00:00Z","#
             + #""authorizations":["\#(Self.start)/authorization/0"]}"#
-        authority.habits = [("order/0", CannedResponse(path: "order/0", text: over).answer)]
+        authority.fixedResponses = [("order/0", CannedResponse(path: "order/0", text: over).response)]
         let attempt = attempt(order: nil)
         #expect(reason(attempt).hasPrefix("order is invalid") && reason(attempt).hasSuffix("2026-12-24T00:00:00Z"))
         #expect(attempt.order == nil)
     }
 
-    @Test mutating func a_missing_nonce_is_told() {
+    @Test mutating func a_missing_nonce_is_reported() {
         authority.givesNonces = false
         #expect(reason(attempt(order: nil)) == "ACME server sent no nonce")
-        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.triesMax)
+        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.attemptsMax)
     }
 
-    @Test mutating func an_account_that_was_closed_is_told_by_its_URL() {
-        authority.habits = [
-            ("new-order", authority.refusal("unauthorized", status: 403)),
-            ("new-account", authority.refusal("unauthorized", status: 403)),
+    @Test mutating func a_closed_account_is_reported_with_its_URL() {
+        authority.fixedResponses = [
+            ("new-order", authority.rejection("unauthorized", status: 403)),
+            ("new-account", authority.rejection("unauthorized", status: 403)),
         ]
         let closed = ACMEOrderMachine.Failure(
             text: "unauthorized: so it is",
             closedAccount: "https://ca.test/account/7"
         )
         #expect(attempt(order: nil).end == .failed(closed))
-        authority.habits[1].answer = CannedResponse(path: "account/7", text: #"{"status":"deactivated"}"#).answer
+        authority.fixedResponses[1].answer = CannedResponse(path: "account/7", text: #"{"status":"deactivated"}"#).response
         #expect(reason(attempt(order: nil)) == "ACME account is deactivated")
     }
 
-    @Test func all_parts_of_a_problem_are_told_in_one_line() {
+    @Test func subproblems_are_joined_into_one_line() {
         let text = #"""
             {"type":"urn:ietf:params:acme:error:compound","detail":"two\nnames","instance":"https://ca.test/terms",
             "subproblems":[{"type":"x","detail":"forbidden","identifier":{"type":"dns","value":"a.test"}}]}

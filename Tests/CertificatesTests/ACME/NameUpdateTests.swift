@@ -13,7 +13,7 @@ import Testing
     }
 
     /// The expected bytes were generated with dnspython.
-    @Test func messages_are_those_of_another_program() throws {
+    @Test func messages_match_those_of_dnspython() throws {
         let head = "123428000001000000010001076578616d706c6503636f6d0000060001"
         let record = "0f5f61636d652d6368616c6c656e676503777777c00c0010"
         let signature = "08617075732d6b65790000fa00ff00000000003d0b686d61632d7368613235360000006b2ad2c7012c0020"
@@ -31,7 +31,7 @@ import Testing
     }
 
     /// This happens when the challenge name is delegated with NS records.
-    @Test func a_name_can_be_a_zone_of_its_own() throws {
+    @Test func the_record_name_can_be_the_zone() throws {
         let key = try #require(DNSUpdate.Key(name: "k", text: Array("MDEy".utf8)))
         let update = DNSUpdate(name: "_acme-challenge.a.test", text: "t", isRemoval: false)
         let message = update.message(zone: "_acme-challenge.a.test", key: key, id: 1, now: 1)
@@ -41,7 +41,7 @@ import Testing
     }
 
     /// The error responses are those that dnspython generates.
-    @Test(arguments: [16, 17, 18]) func a_wrong_key_is_no_wrong_zone(error: UInt8) {
+    @Test(arguments: [16, 17, 18]) func a_tsig_error_is_not_reported_as_a_wrong_zone(error: UInt8) {
         let name: [UInt8] = [1, 0x61, 4, 0x74, 0x65, 0x73, 0x74, 0]
         let head: [UInt8] = [0x12, 0x34, 0xA8, 9, 0, 1, 0, 0, 0, 0, 0, 1]
         let algorithm: [UInt8] = [11] + Array("hmac-sha256".utf8) + [0]
@@ -51,18 +51,18 @@ import Testing
             return head + name + [0, 6, 0, 1] + [1, 0x6B, 0, 0, 250, 0, 255, 0, 0, 0, 0, 0, UInt8(content.count)]
                 + content
         }
-        #expect(DNSUpdate.answer(message(code: []), id: 0x1234) == .badSignature(Int(error)))
-        #expect(DNSUpdate.answer(message(code: [1, 2, 3]), id: 0x1234) == .badSignature(Int(error)))
+        #expect(DNSUpdate.parseResponse(message(code: []), id: 0x1234) == .badSignature(Int(error)))
+        #expect(DNSUpdate.parseResponse(message(code: [1, 2, 3]), id: 0x1234) == .badSignature(Int(error)))
         for length in 12..<message(code: []).count {
-            _ = DNSUpdate.answer(Array(message(code: []).prefix(length)), id: 0x1234)
+            _ = DNSUpdate.parseResponse(Array(message(code: []).prefix(length)), id: 0x1234)
         }
     }
 
-    @Test func records_are_set_where_aliases_lead() async {
-        let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", authorization: "t.x")
+    @Test func records_are_created_at_the_cname_target() async {
+        let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
         let server = ACMESettings.DNS.Server(address: .ip("127.0.0.1", port: 53), keyName: "k", keyFile: "/k")
         func place(_ aliases: [String: String]) async -> String {
-            await DNSChallengeProvider(dns: .init(means: .server(server)), alias: { aliases[$0] }).place(of: proof)
+            await DNSChallengeProvider(dns: .init(provider: .server(server)), alias: { aliases[$0] }).recordName(of: proof)
         }
         #expect(await place([:]) == "_acme-challenge.a.test")
         #expect(await place(["_acme-challenge.a.test": "x.b.test", "x.b.test": "y.c.test"]) == "y.c.test")
@@ -70,13 +70,13 @@ import Testing
         #expect(await place(["_acme-challenge.a.test": "_acme-challenge.a.test"]) == "_acme-challenge.a.test")
     }
 
-    @Test func answers_are_told_apart() {
+    @Test func response_codes_are_classified() {
         let head: [UInt8] = [0x12, 0x34, 0xA8]
         let rest = [UInt8](repeating: 0, count: 8)
-        #expect(DNSUpdate.answer(head + [0] + rest, id: 0x1234) == .done)
-        #expect(DNSUpdate.answer(head + [9] + rest, id: 0x1234) == .otherZone)
-        #expect(DNSUpdate.answer(head + [5] + rest, id: 0x1234) == .refused(5))
-        #expect(DNSUpdate.answer(head + [0] + rest, id: 0x1235) == nil)
-        #expect(DNSUpdate.answer(head, id: 0x1234) == nil)
+        #expect(DNSUpdate.parseResponse(head + [0] + rest, id: 0x1234) == .done)
+        #expect(DNSUpdate.parseResponse(head + [9] + rest, id: 0x1234) == .wrongZone)
+        #expect(DNSUpdate.parseResponse(head + [5] + rest, id: 0x1234) == .refused(5))
+        #expect(DNSUpdate.parseResponse(head + [0] + rest, id: 0x1235) == nil)
+        #expect(DNSUpdate.parseResponse(head, id: 0x1234) == nil)
     }
 }

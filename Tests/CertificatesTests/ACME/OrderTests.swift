@@ -8,7 +8,7 @@ import Testing
     private var authority: MockACMEServer
 
     init() throws {
-        key = try #require(SigningKey.make())
+        key = try #require(SigningKey.generate())
         authority = MockACMEServer(key: key)
     }
 
@@ -22,12 +22,12 @@ import Testing
         var step = machine.resume()
         for _ in 0..<200 {
             switch step {
-            case .send(let request): step = machine.received(authority.answer(request))
+            case .send(let request): step = machine.received(authority.respond(request))
             case .wait(let time):
                 waits.append(time)
                 step = machine.resume()
-            case .prove(let proofs):
-                authority.proofs += proofs.filter { !hidden.contains($0.challenge) }
+            case .provision(let proofs):
+                authority.challengeResponses += proofs.filter { !hidden.contains($0.challenge) }
                 step = machine.resume()
             case .registered, .issued, .failed: return (step, waits)
             }
@@ -45,19 +45,19 @@ import Testing
             directory: MockACMEServer.directory,
             account: ACMEAccountKey(key: key, url: account),
             email: "ops@a.test",
-            knownEmail: account == nil ? nil : knownEmail,
+            registeredEmail: account == nil ? nil : knownEmail,
             goal: .init(names: ["a.test"], request: [1, 2, 3], order: order, replaces: replaces, challenge: .http)
         )
     }
 
-    @Test mutating func a_certificate_is_obtained_with_an_account_made_on_the_way() {
+    @Test mutating func an_order_registers_an_account_and_gets_a_certificate() {
         var machine = machine()
         let (end, _) = run(&machine)
         #expect(end == .issued(MockACMEServer.certificate(0)))
         #expect(machine.account.url == "https://ca.test/account/7")
         #expect(machine.order == "https://ca.test/order/0")
         #expect(authority.orders.count == 1)
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
     @Test mutating func an_account_alone_places_no_order() {
@@ -67,10 +67,10 @@ import Testing
         #expect(authority.orders.isEmpty)
     }
 
-    @Test mutating func an_order_of_before_goes_on() {
+    @Test mutating func an_earlier_order_is_resumed() {
         var first = machine()
         var step = first.resume()
-        while first.order == nil, case .send(let request) = step { step = first.received(authority.answer(request)) }
+        while first.order == nil, case .send(let request) = step { step = first.received(authority.respond(request)) }
         var second = machine(order: first.order, account: first.account.url)
         #expect(run(&second).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders.count == 1)
@@ -78,47 +78,47 @@ import Testing
         var third = machine(order: first.order, account: first.account.url)
         #expect(run(&third).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders.count == 1)
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
-    @Test mutating func an_order_of_before_that_is_gone_or_failed_is_placed_anew() {
+    @Test mutating func a_missing_or_failed_earlier_order_is_replaced() {
         var gone = machine(order: "https://ca.test/order/9", account: "https://ca.test/account/7")
         #expect(run(&gone).0 == .issued(MockACMEServer.certificate(0)))
-        authority.orders[0].isProved = false
-        authority.proofs = []
+        authority.orders[0].isValidated = false
+        authority.challengeResponses = []
         var failed = machine(order: "https://ca.test/order/0", account: "https://ca.test/account/7")
         #expect(run(&failed).0 == .issued(MockACMEServer.certificate(1)))
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
-    @Test mutating func nonces_that_are_refused_are_replaced() {
-        for _ in 0..<10 { authority.troubles.append(("new-order", authority.refusal("badNonce"))) }
+    @Test mutating func bad_nonces_are_retried() {
+        for _ in 0..<10 { authority.oneShotResponses.append(("new-order", authority.rejection("badNonce"))) }
         var machine = machine()
         let (end, waits) = run(&machine)
         #expect(end == .issued(MockACMEServer.certificate(0)))
         #expect(waits.count == 2)
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
-    @Test mutating func an_authority_that_stumbles_is_asked_again() {
-        authority.troubles = [
+    @Test mutating func transient_server_errors_are_retried() {
+        authority.oneShotResponses = [
             ("dir", .init(status: 502, body: Array("<html>".utf8))),
             ("new-order", .init(status: 200, body: Array("{".utf8))),
             ("finalize", .init(status: 500)),
-            ("certificate", authority.refusal("rateLimited", status: 429, retryAfter: .seconds(3))),
+            ("certificate", authority.rejection("rateLimited", status: 429, retryAfter: .seconds(3))),
         ]
         var machine = machine()
         let (end, waits) = run(&machine)
         #expect(end == .issued(MockACMEServer.certificate(0)))
         #expect(waits.contains(.seconds(3)))
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
-    @Test mutating func one_that_does_not_answer_is_given_up_and_the_order_kept() {
+    @Test mutating func an_unresponsive_server_ends_the_attempt_but_keeps_the_order() {
         var machine = machine()
         var step = machine.resume()
         while machine.order == nil, case .send(let request) = step {
-            step = machine.received(authority.answer(request))
+            step = machine.received(authority.respond(request))
         }
         var waits = 0
         loop: while true {
@@ -126,7 +126,7 @@ import Testing
             case .wait:
                 waits += 1
                 step = machine.resume()
-            case .send: step = machine.unanswered("connect timeout")
+            case .send: step = machine.requestFailed("connect timeout")
             default: break loop
             }
         }
@@ -135,9 +135,9 @@ import Testing
         #expect(machine.order == "https://ca.test/order/0")
     }
 
-    @Test mutating func a_limit_that_lasts_is_told_and_not_waited_for() {
-        let limit = authority.refusal("rateLimited", status: 429, retryAfter: .seconds(7_200))
-        authority.troubles = [("new-order", limit)]
+    @Test mutating func a_long_rate_limit_is_reported_without_waiting() {
+        let limit = authority.rejection("rateLimited", status: 429, retryAfter: .seconds(7_200))
+        authority.oneShotResponses = [("new-order", limit)]
         var machine = machine()
         let failure = ACMEOrderMachine.Failure(
             text: "rateLimited: so it is",
@@ -147,32 +147,32 @@ import Testing
         #expect(run(&machine).0 == .failed(failure))
     }
 
-    @Test mutating func what_is_wrong_with_a_proof_is_told() {
+    @Test mutating func a_challenge_error_is_reported() {
         var machine = machine()
         #expect(run(&machine, hiding: [.http]).0 == .failed(.init(text: "unauthorized: not found there")))
         #expect(machine.order == nil)
     }
 
-    @Test mutating func a_name_that_cannot_be_proved_on_one_port_is_proved_on_the_other() {
+    @Test mutating func a_failed_challenge_falls_back_to_the_other_type() {
         var machine = machine()
-        machine.goal?.otherChallenge = .tls
+        machine.goal?.fallbackChallenge = .tls
         #expect(run(&machine, hiding: [.http]).0 == .issued(MockACMEServer.certificate(1)))
         #expect(machine.goal?.challenge == .tls)
-        #expect(authority.proofs.map(\.question) == ["tls-alpn-01 a.test"])
+        #expect(authority.challengeResponses.map(\.lookupKey) == ["tls-alpn-01 a.test"])
         var other = self.machine()
-        other.goal?.otherChallenge = .tls
+        other.goal?.fallbackChallenge = .tls
         let reason = "unauthorized: not found there"
         #expect(
             run(&other, hiding: [.http, .tls]).0 == .failed(.init(text: "http-01: \(reason); tls-alpn-01: \(reason)"))
         )
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
-    @Test mutating func a_name_is_proved_in_the_way_that_the_authority_offers() {
+    @Test mutating func the_challenge_type_that_the_server_offers_is_used() {
         authority.challenges = ["http-01"]
         var machine = machine()
         machine.goal?.challenge = .tls
-        machine.goal?.otherChallenge = .http
+        machine.goal?.fallbackChallenge = .http
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(machine.goal?.challenge == .http && authority.orders.count == 1)
         var other = self.machine()
@@ -180,7 +180,7 @@ import Testing
         #expect(run(&other).0 == .failed(.init(text: "ACME server offers no tls-alpn-01 for a.test")))
     }
 
-    @Test mutating func a_profile_is_ordered_where_the_authority_has_it() {
+    @Test mutating func a_profile_is_requested_if_the_server_offers_it() {
         var machine = machine()
         machine.goal?.profile = "short"
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
@@ -196,51 +196,51 @@ import Testing
         )
         var usual = ACMEOrderMachine.Response(status: 200, body: MockACMEServer.certificate(0))
         usual.alternates = ["https://ca.test/gone", "https://ca.test/other", "https://ca.test/third"]
-        authority.habits = [("certificate/0", usual), ("other", .init(status: 200, body: other))]
+        authority.fixedResponses = [("certificate/0", usual), ("other", .init(status: 200, body: other))]
         var machine = machine()
         machine.goal?.chain = end
         #expect(run(&machine).0 == .issued(end == "another" ? MockACMEServer.certificate(0) : other))
     }
 
-    @Test func other_chains_are_found_in_link_fields() {
+    @Test func alternate_chains_are_read_from_link_headers() {
         let field = #"<https://ca.test/dir>;rel="index", <https://ca.test/c/1>; rel="alternate""#
         #expect(ACMEClient.alternates(field) == ["https://ca.test/c/1"])
         #expect(ACMEClient.alternates("<https://ca.test/c/2>;rel=alternate") == ["https://ca.test/c/2"])
         #expect(ACMEClient.alternates("nothing") == [])
     }
 
-    @Test mutating func an_account_that_was_forgotten_is_made_anew() {
-        authority.troubles = [("new-order", authority.refusal("accountDoesNotExist", status: 400))]
+    @Test mutating func a_deleted_account_is_registered_again() {
+        authority.oneShotResponses = [("new-order", authority.rejection("accountDoesNotExist", status: 400))]
         var machine = machine(account: "https://ca.test/account/1")
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(machine.account.url == "https://ca.test/account/7")
     }
 
-    @Test mutating func another_email_address_is_told_once() {
+    @Test mutating func a_new_email_address_is_sent_once() {
         authority.hasAccount = true
         var machine = machine(account: "https://ca.test/account/7", knownEmail: "old@a.test")
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
-        #expect(machine.knownEmail == "ops@a.test")
+        #expect(machine.registeredEmail == "ops@a.test")
         #expect(authority.contacts == [["mailto:ops@a.test"]])
         // An account that is found by its key keeps the address that it has.
         var found = self.machine()
         #expect(run(&found).0 == .issued(MockACMEServer.certificate(1)))
         #expect(authority.contacts.count == 2)
-        #expect(authority.offences == [])
+        #expect(authority.violations == [])
     }
 
-    @Test mutating func an_email_address_that_is_refused_keeps_no_certificate_back() {
-        authority.habits = [("account/7", authority.refusal("invalidContact"))]
+    @Test mutating func a_rejected_email_address_does_not_block_the_order() {
+        authority.fixedResponses = [("account/7", authority.rejection("invalidContact"))]
         var machine = machine(account: "https://ca.test/account/7", knownEmail: nil)
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
-        #expect(machine.emailProblem == "invalidContact: so it is" && machine.knownEmail == nil)
+        #expect(machine.emailProblem == "invalidContact: so it is" && machine.registeredEmail == nil)
     }
 
-    @Test mutating func a_replacement_is_told_and_does_without_that_where_it_is_refused() {
+    @Test mutating func replaces_is_sent_and_dropped_if_rejected() {
         var machine = machine(replaces: "abc.def")
         #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders[0].replaces == "abc.def")
-        authority.troubles = [("new-order", authority.refusal("alreadyReplaced", status: 409))]
+        authority.oneShotResponses = [("new-order", authority.rejection("alreadyReplaced", status: 409))]
         var other = self.machine(replaces: "abc.def")
         #expect(run(&other).0 == .issued(MockACMEServer.certificate(1)))
         #expect(authority.orders[1].replaces == nil)
@@ -261,21 +261,21 @@ import Testing
 }
 
 @Suite struct TimestampTests {
-    @Test func moments_are_read_in_both_forms() {
-        #expect(Timestamp.internet("2026-12-22T19:43:03Z") == 1_797_968_583)
-        #expect(Timestamp.internet("2026-12-22T21:43:03.25+02:00") == 1_797_968_583)
+    @Test func rfc_3339_and_http_dates_are_parsed() {
+        #expect(Timestamp.rfc3339("2026-12-22T19:43:03Z") == 1_797_968_583)
+        #expect(Timestamp.rfc3339("2026-12-22T21:43:03.25+02:00") == 1_797_968_583)
         #expect(Timestamp.http("Tue, 22 Dec 2026 19:43:03 GMT") == 1_797_968_583)
     }
 
     @Test(arguments: [
         "", "2026-12-22", "2026-13-22T19:43:03Z", "2026-12-22T25:43:03Z", "2026-12-22T19:43:03", "20261222T194303Z",
     ])
-    func other_texts_are_none(text: String) {
-        #expect(Timestamp.internet(text) == nil)
+    func invalid_dates_are_rejected(text: String) {
+        #expect(Timestamp.rfc3339(text) == nil)
         #expect(Timestamp.http(text) == nil)
     }
 
-    @Test func a_window_is_read() {
+    @Test func a_renewal_window_is_parsed() {
         let text = #"{"suggestedWindow":{"start":"2026-12-22T19:43:03Z","end":"2026-12-22T19:44:03Z"}}"#
         #expect(RenewalWindow(Array(text.utf8))?.window == 1_797_968_583...1_797_968_643)
         #expect(RenewalWindow(Array(text.replacing("44", with: "00").utf8)) == nil)

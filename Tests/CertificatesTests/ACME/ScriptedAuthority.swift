@@ -10,10 +10,10 @@ struct MockACMEServer {
         var replaces: String?
         var profile: String?
         /// The result of challenge validation, or nil before it.
-        var isProved: Bool?
+        var isValidated: Bool?
         var isFinalized = false
         /// The number of polls for which the order stays in `processing`.
-        var work = 1
+        var processingPolls = 1
     }
 
     private struct Message: Decodable {
@@ -41,40 +41,40 @@ struct MockACMEServer {
     var contacts: [[String]] = []
     var orders: [Order] = []
     /// Responses to return once each, in order, for URLs with this path suffix.
-    var troubles: [(path: String, answer: ACMEOrderMachine.Response)] = []
+    var oneShotResponses: [(path: String, answer: ACMEOrderMachine.Response)] = []
     /// Responses that always replace the normal one.
-    var habits: [(path: String, answer: ACMEOrderMachine.Response)] = []
+    var fixedResponses: [(path: String, answer: ACMEOrderMachine.Response)] = []
     /// Whether responses include a nonce.
     var givesNonces = true
     /// The challenge types that the server offers.
     var challenges = ["dns-01", "http-01", "tls-alpn-01"]
     /// The challenge responses that validation can find.
-    var proofs: [ACMEOrderMachine.ChallengeResponse] = []
+    var challengeResponses: [ACMEOrderMachine.ChallengeResponse] = []
     /// The requests, in their order.
     var log: [String] = []
     /// The protocol violations found in requests.
-    var offences: [String] = []
+    var violations: [String] = []
 
     init(key: SigningKey) { self.key = key }
 
-    mutating func answer(_ request: ACMEOrderMachine.Request) -> ACMEOrderMachine.Response {
+    mutating func respond(_ request: ACMEOrderMachine.Request) -> ACMEOrderMachine.Response {
         let path = String(request.url.dropFirst("https://ca.test/".count))
         log.append(path)
         var payload: [UInt8] = []
         if request.method == .post {
-            guard let content = check(request) else { return refusal("malformed") }
+            guard let content = check(request) else { return rejection("malformed") }
             payload = content
         }
-        var answer =
-            if let index = troubles.firstIndex(where: { path.hasPrefix($0.path) }) {
-                troubles.remove(at: index).answer
-            } else if let habit = habits.first(where: { path.hasPrefix($0.path) }) {
+        var response =
+            if let index = oneShotResponses.firstIndex(where: { path.hasPrefix($0.path) }) {
+                oneShotResponses.remove(at: index).answer
+            } else if let habit = fixedResponses.first(where: { path.hasPrefix($0.path) }) {
                 habit.answer
             } else {
-                self.answer(path, payload)
+                self.respond(path, payload)
             }
-        if path != "dir", answer.nonce == nil, givesNonces { answer.nonce = newNonce() }
-        return answer
+        if path != "dir", response.nonce == nil, givesNonces { response.nonce = newNonce() }
+        return response
     }
 
     /// Returns the dummy certificate of an order.
@@ -87,17 +87,17 @@ struct MockACMEServer {
             let payload = Base64.decode(Array(message.payload.utf8), as: .url),
             let header = CanonicalJSON.decode(Header.self, from: protected)
         else {
-            offences.append("no message: \(request.url)")
+            violations.append("no message: \(request.url)")
             return nil
         }
         let isFirst = request.url.hasSuffix("/new-account")
         let signature = key.signature(of: Array("\(message.protected).\(message.payload)".utf8)) ?? []
-        if nonces.remove(header.nonce) == nil { offences.append("a nonce that is not good: \(request.url)") }
-        if header.alg != "ES256" || header.url != request.url { offences.append("a wrong header: \(header)") }
+        if nonces.remove(header.nonce) == nil { violations.append("a nonce that is not good: \(request.url)") }
+        if header.alg != "ES256" || header.url != request.url { violations.append("a wrong header: \(header)") }
         if (header.jwk != nil) != isFirst || (header.kid == nil) != isFirst {
-            offences.append("a wrong key: \(header)")
+            violations.append("a wrong key: \(header)")
         }
-        if Base64.decode(Array(message.signature.utf8), as: .url) != signature { offences.append("a wrong signature") }
+        if Base64.decode(Array(message.signature.utf8), as: .url) != signature { violations.append("a wrong signature") }
         return payload
     }
 
@@ -107,12 +107,12 @@ struct MockACMEServer {
         return "n\(noncesEver)"
     }
 
-    func refusal(_ kind: String, status: Int = 400, retryAfter: Duration? = nil) -> ACMEOrderMachine.Response {
+    func rejection(_ kind: String, status: Int = 400, retryAfter: Duration? = nil) -> ACMEOrderMachine.Response {
         let text = #"{"type":"urn:ietf:params:acme:error:\#(kind)","detail":"so it is"}"#
         return ACMEOrderMachine.Response(status: status, body: Array(text.utf8), retryAfter: retryAfter)
     }
 
-    private mutating func answer(_ path: String, _ payload: [UInt8]) -> ACMEOrderMachine.Response {
+    private mutating func respond(_ path: String, _ payload: [UInt8]) -> ACMEOrderMachine.Response {
         let parts = path.split(separator: "/").map(String.init)
         let number = parts.last.flatMap { Int($0) } ?? 0
         switch parts.first {
@@ -126,43 +126,43 @@ struct MockACMEServer {
         case "new-account":
             let isNew = !hasAccount
             hasAccount = true
-            if isNew { note(payload) }
+            if isNew { recordContact(payload) }
             return json("{}", status: isNew ? 201 : 200, location: "https://ca.test/account/7")
         case "account":
-            note(payload)
+            recordContact(payload)
             return json("{}")
-        case "new-order": return place(payload)
+        case "new-order": return placeOrder(payload)
         case "order" where orders.indices.contains(number):
-            if orders[number].isFinalized, orders[number].work > 0 { orders[number].work -= 1 }
+            if orders[number].isFinalized, orders[number].processingPolls > 0 { orders[number].processingPolls -= 1 }
             return json(text(number))
         case "authorization" where orders.indices.contains(number): return json(authorization(number))
         case "challenge" where orders.indices.contains(number):
             let token = "token-of-order-\(number)"
             let expected = "\(token).\(ACMEAccountKey(key: key).thumbprint)"
-            orders[number].isProved = proofs.contains { $0.token == token && $0.authorization == expected }
+            orders[number].isValidated = challengeResponses.contains { $0.token == token && $0.keyAuthorization == expected }
             return json("{}")
         case "finalize" where orders.indices.contains(number):
-            guard orders[number].isProved == true else { return refusal("orderNotReady", status: 403) }
+            guard orders[number].isValidated == true else { return rejection("orderNotReady", status: 403) }
             orders[number].isFinalized = true
             return json(text(number))
         case "certificate": return ACMEOrderMachine.Response(status: 200, body: Self.certificate(number))
-        default: return refusal("malformed", status: 404)
+        default: return rejection("malformed", status: 404)
         }
     }
 
-    private mutating func note(_ payload: [UInt8]) {
+    private mutating func recordContact(_ payload: [UInt8]) {
         struct Content: Decodable { var contact: [String]? }
         if let contact = CanonicalJSON.decode(Content.self, from: payload)?.contact { contacts.append(contact) }
     }
 
-    private mutating func place(_ payload: [UInt8]) -> ACMEOrderMachine.Response {
+    private mutating func placeOrder(_ payload: [UInt8]) -> ACMEOrderMachine.Response {
         struct Content: Decodable {
             struct Identifier: Decodable { var value: String }
             var identifiers: [Identifier]
             var profile: String?
             var replaces: String?
         }
-        guard let content = CanonicalJSON.decode(Content.self, from: payload) else { return refusal("malformed") }
+        guard let content = CanonicalJSON.decode(Content.self, from: payload) else { return rejection("malformed") }
         let name = content.identifiers.map(\.value).joined()
         orders.append(Order(name: name, replaces: content.replaces, profile: content.profile))
         let number = orders.count - 1
@@ -172,9 +172,9 @@ struct MockACMEServer {
     private func text(_ number: Int) -> String {
         let order = orders[number]
         let status =
-            order.isProved == false
+            order.isValidated == false
             ? "invalid"
-            : order.isProved == nil ? "pending" : !order.isFinalized ? "ready" : order.work > 0 ? "processing" : "valid"
+            : order.isValidated == nil ? "pending" : !order.isFinalized ? "ready" : order.processingPolls > 0 ? "processing" : "valid"
         let certificate = status == "valid" ? #","certificate":"https://ca.test/certificate/\#(number)""# : ""
         return #"{"status":"\#(status)","authorizations":["https://ca.test/authorization/\#(number)"],"#
             + #""finalize":"https://ca.test/finalize/\#(number)"\#(certificate)}"#
@@ -182,7 +182,7 @@ struct MockACMEServer {
 
     private func authorization(_ number: Int) -> String {
         let order = orders[number]
-        let status = order.isProved.map { $0 ? "valid" : "invalid" } ?? "pending"
+        let status = order.isValidated.map { $0 ? "valid" : "invalid" } ?? "pending"
         let error = status == "invalid" ? #","error":{"type":"a:unauthorized","detail":"not found there"}"# : ""
         func challenge(_ type: String) -> String {
             #"{"type":"\#(type)","url":"https://ca.test/challenge/\#(number)","status":"\#(status)","#

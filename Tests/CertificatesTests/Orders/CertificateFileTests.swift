@@ -7,7 +7,7 @@ import Testing
 @Suite("Certificate state files")
 struct CertificateStateFileTests {
     /// Runs a test in a temporary directory.
-    private func withFolder(_ body: (_ path: String) throws -> Void) throws {
+    private func withDirectory(_ body: (_ path: String) throws -> Void) throws {
         var template = Array("/tmp/apus-certificates-XXXXXX".utf8CString)
         let path = String(cString: try #require(mkdtemp(&template)))
         defer { _ = PrivateDirectory.remove(path) }
@@ -20,26 +20,26 @@ struct CertificateStateFileTests {
 
     @Test("a file round-trips, is private to its owner and is read by a renamed node")
     func files() throws {
-        try self.withFolder { folder in
-            let file = CertificateStateFile(in: folder, nodeName: "lb/1")
+        try self.withDirectory { directory in
+            let file = CertificateStateFile(in: directory, nodeName: "lb/1")
             #expect(file.read().text.records.isEmpty)
             #expect(file.write(CertificateFileContents(records: [self.record("a")])) == nil)
             var status = stat()
-            #expect(stat("\(folder)/certificates-lb%2F1.txt", &status) == 0 && status.st_mode & 0o777 == 0o600)
+            #expect(stat("\(directory)/certificates-lb%2F1.txt", &status) == 0 && status.st_mode & 0o777 == 0o600)
             #expect(file.read().text.records == [self.record("a")])
-            let other = CertificateStateFile(in: folder, nodeName: "lb-2")
+            let other = CertificateStateFile(in: directory, nodeName: "lb-2")
             #expect(other.read().text.records == [self.record("a")])
         }
     }
 
     @Test("a corrupt file is moved aside, and one from a newer release is left alone")
     func damage() throws {
-        try self.withFolder { folder in
-            let file = CertificateStateFile(in: folder, nodeName: "one")
-            let path = "\(folder)/certificates-one.txt"
+        try self.withDirectory { directory in
+            let file = CertificateStateFile(in: directory, nodeName: "one")
+            let path = "\(directory)/certificates-one.txt"
             try FileOperations.replace(path, with: Array("apus certificates 1\nend 0 0\n".utf8))
             let found = file.read()
-            #expect(found.trouble?.contains("damaged") == true && !found.isGuarded)
+            #expect(found.errorMessage?.contains("damaged") == true && !found.isWriteProtected)
             #expect(access(path, F_OK) != 0 && access(path + ".damaged", F_OK) == 0)
             var later = CertificateFileContents(records: []).bytes
             later.replaceSubrange(0..<4, with: Array("Apus".utf8))

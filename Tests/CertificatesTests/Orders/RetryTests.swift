@@ -19,35 +19,35 @@ import Testing
     }
 
     private func adopt(_ settings: String) -> CertificateStateMachine.Event {
-        .wanted(.init(authority: SimulatedCluster.authority, names: names, settings: settings))
+        .configured(.init(authority: SimulatedCluster.authority, names: names, settings: settings))
     }
 
-    @Test func other_settings_end_the_pause_once_for_the_whole_cluster() {
+    @Test func new_settings_end_the_backoff_once_per_cluster() {
         var cluster = failing()
         #expect(cluster.orders["a.test"] == 3)
         for node in 0..<3 {
-            cluster.give(node, adopt("still wrong"))
+            cluster.deliver(node, adopt("still wrong"))
             cluster.run(.seconds(60))
         }
         #expect(cluster.orders["a.test"] == 4)
         cluster.broken = []
-        cluster.give(1, adopt("right"))
+        cluster.deliver(1, adopt("right"))
         cluster.run(.seconds(40))
         #expect(cluster.nodes[0].published.certificates["a.test"] != nil)
         #expect(cluster.orders["b.test"] == 1)
     }
 
-    @Test func earlier_settings_that_come_back_end_the_pause_too() {
+    @Test func reverted_settings_end_the_backoff_too() {
         var cluster = failing(count: 1)
-        cluster.give(0, adopt("still wrong"))
+        cluster.deliver(0, adopt("still wrong"))
         cluster.run(.seconds(60))
         #expect(cluster.orders["a.test"] == 4)
-        cluster.give(0, adopt("wrong"))
+        cluster.deliver(0, adopt("wrong"))
         cluster.run(.seconds(60))
         #expect(cluster.orders["a.test"] == 5)
     }
 
-    @Test(arguments: ["wrong", "right"]) func a_restart_ends_the_pause_where_the_settings_have_changed(settings: String)
+    @Test(arguments: ["wrong", "right"]) func a_restart_with_changed_settings_ends_the_backoff(settings: String)
     {
         var cluster = failing(count: 1)
         cluster.kill(0)
@@ -80,12 +80,12 @@ import Testing
         #expect(cluster.nodes[0].published.certificates["a.test"]?.notAfter ?? 0 > now + 3_600)
     }
 
-    @Test func pauses_grow_up_to_half_a_day_unless_a_certificate_ends_soon() throws {
+    @Test func backoff_grows_to_12_hours_unless_expiry_is_near() throws {
         let text =
             #"{"name":"","chain":"","key":"","notBefore":0,"notAfter":86400,"issuer":"","identifier":"","account":""}"#
         let certificate = try #require(IssuedCertificate(record: Array(text.utf8)))
         func pauses(_ time: Int?) -> [Int] {
-            (1...7).map { CertificateStateMachine.pause(after: $0, with: time.map { _ in certificate }, at: time ?? 0) }
+            (1...7).map { CertificateStateMachine.retryDelay(after: $0, with: time.map { _ in certificate }, at: time ?? 0) }
         }
         #expect(pauses(nil) == [60, 240, 960, 3_840, 15_360, 43_200, 43_200])
         #expect(pauses(86_400 - 16_000) == [60, 240, 960, 2_000, 2_000, 2_000, 2_000])
@@ -93,7 +93,7 @@ import Testing
         #expect(pauses(100 * 86_400).last == 43_200)
     }
 
-    @Test func an_order_that_never_ends_is_replaced_in_the_end() {
+    @Test func a_stuck_order_is_eventually_replaced() {
         var cluster = SimulatedCluster(count: 1, seed: 14)
         cluster.stuck = ["a.test"]
         cluster.start(0, names: ["a.test"])
@@ -106,23 +106,23 @@ import Testing
     }
 
     /// Failed validations count against the CA's rate limits, so only the first attempt tries both types.
-    @Test func a_name_is_proved_first_as_it_was_last_and_in_turn_after_failures() {
+    @Test func the_last_challenge_type_is_preferred_and_alternates_after_failures() {
         var cluster = SimulatedCluster(count: 1, seed: 17)
         cluster.start(0, names: ["a.test"])
         cluster.run(.seconds(60))
         let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
         var machine = cluster.nodes[0].machine
-        machine.wish?.challenges = [.http, .tls]
+        machine.desired?.challenges = [.http, .tls]
         #expect(machine.challenges(for: job) == [.http, .tls])
-        machine.certificates[job]?.proof = "tls-alpn-01"
+        machine.certificates[job]?.challengeType = "tls-alpn-01"
         #expect(machine.challenges(for: job) == [.tls, .http])
-        #expect(machine.statuses.map(\.proof) == ["tls-alpn-01"])
-        machine.courses[job] = ACMEOrderState(failures: 1, retryAt: 1)
+        #expect(machine.statuses.map(\.challengeType) == ["tls-alpn-01"])
+        machine.orderStates[job] = ACMEOrderState(failures: 1, retryAt: 1)
         #expect(machine.challenges(for: job) == [.tls])
-        machine.courses[job] = ACMEOrderState(failures: 2, retryAt: 1)
+        machine.orderStates[job] = ACMEOrderState(failures: 2, retryAt: 1)
         #expect(machine.challenges(for: job) == [.http])
         // An operator asks for another attempt.
-        machine.courses[job]?.retryAt = nil
+        machine.orderStates[job]?.retryAt = nil
         #expect(machine.challenges(for: job) == [.tls, .http])
     }
 
@@ -132,9 +132,9 @@ import Testing
         cluster.run(.seconds(60))
         let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
         let url = cluster.nodes[0].machine.accounts[job.authority]?.url
-        cluster.give(0, .ended(job, .failed(.init(text: "closed", closedAccount: "another"))))
+        cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccount: "another"))))
         #expect(cluster.nodes[0].machine.accounts[job.authority] != nil)
-        cluster.give(0, .ended(job, .failed(.init(text: "closed", closedAccount: url))))
+        cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccount: url))))
         #expect(cluster.nodes[0].machine.accounts[job.authority] == nil)
         // Earlier releases treat any record with a key and a URL as an account.
         #expect(cluster.nodes[0].machine.store.records[SharedAccount.subject(job.authority)]?.text == "{}")
@@ -145,13 +145,13 @@ import Testing
 }
 
 @Suite struct OrderSettingsTests {
-    @Test func files_count_by_their_content_and_whether_they_can_be_read() throws {
+    @Test func the_fingerprint_covers_file_content_and_permissions() throws {
         var template = Array("/tmp/apus-settings-XXXXXX".utf8CString)
-        let folder = String(cString: try #require(mkdtemp(&template)))
-        defer { _ = PrivateDirectory.remove(folder) }
-        let hook = "\(folder)/hook"
+        let directory = String(cString: try #require(mkdtemp(&template)))
+        defer { _ = PrivateDirectory.remove(directory) }
+        let hook = "\(directory)/hook"
         var section = ACMESettings()
-        section.dns = .init(means: .programs(present: hook, cleanup: hook))
+        section.dns = .init(provider: .programs(present: hook, cleanup: hook))
         let missing = OrderSettings(section)
         try FileOperations.replace(hook, with: Array("exit 1".utf8))
         #expect(!missing.isCurrent(section))
@@ -163,9 +163,9 @@ import Testing
         try FileOperations.replace(hook, with: Array("exit 0".utf8))
         chmod(hook, 0o755)
         let right = OrderSettings(section)
-        #expect(Set([missing, wrong, runnable, right].map(\.mark)).count == 4)
+        #expect(Set([missing, wrong, runnable, right].map(\.fingerprint)).count == 4)
         section.email = "ops@a.test"
-        #expect(!right.isCurrent(section) && OrderSettings(section).mark != right.mark)
-        #expect(right.mark(for: ["a.test"]) != right.mark(for: ["a.test", "b.test"]))
+        #expect(!right.isCurrent(section) && OrderSettings(section).fingerprint != right.fingerprint)
+        #expect(right.fingerprint(for: ["a.test"]) != right.fingerprint(for: ["a.test", "b.test"]))
     }
 }

@@ -28,7 +28,7 @@ import Testing
     }
 
     /// A name's first-ranked member may be busy for longer than the next one waits, so both may claim it.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>) func more_names_than_fit_at_a_time_are_ordered_once(seed: UInt64) {
+    @Test(arguments: 1...10 as ClosedRange<UInt64>) func names_beyond_the_concurrency_limit_are_ordered_once(seed: UInt64) {
         let names = (1...200).map { "n\($0).test" }
         var cluster = started(seed, names: names)
         cluster.run(.seconds(200))
@@ -36,7 +36,7 @@ import Testing
         #expect(cluster.orders.values.allSatisfy { $0 == 1 }, "\(cluster.orders.filter { $0.value != 1 })")
     }
 
-    @Test(arguments: seeds) func another_node_goes_on_with_the_orders_of_one_that_dies(seed: UInt64) {
+    @Test(arguments: seeds) func another_node_resumes_the_orders_of_a_dead_node(seed: UInt64) {
         var cluster = started(seed)
         // Each seed kills the node at a different point.
         cluster.run(.milliseconds(Int64(4_000 + seed * 100)))
@@ -48,17 +48,17 @@ import Testing
         #expect(orders <= Self.names.count + 1 + CertificateStateMachine.parallelMax, "\(orders)")
     }
 
-    @Test(arguments: seeds) func two_sides_order_once_each_and_agree_when_they_meet(seed: UInt64) {
+    @Test(arguments: seeds) func partitions_order_once_each_and_converge_after_healing(seed: UInt64) {
         var cluster = started(seed)
         cluster.run(.seconds(90))
-        cluster.part([0, 0, 1])
+        cluster.partition([0, 0, 1])
         cluster.run(.seconds(10))
-        for node in [0, 2] { cluster.give(node, .requested("n7.test")) }
+        for node in [0, 2] { cluster.deliver(node, .renewalRequested("n7.test")) }
         cluster.run(.seconds(60))
         #expect(!agrees(cluster))
         #expect(cluster.orders["n7.test"] == 3)
         let ends = cluster.nodes.compactMap { $0.published.certificates["n7.test"]?.notAfter }
-        cluster.part([0, 0, 0])
+        cluster.partition([0, 0, 0])
         cluster.run(.seconds(60))
         #expect(agrees(cluster))
         #expect(cluster.orders["n7.test"] == 3)
@@ -100,7 +100,7 @@ import Testing
         #expect(agrees(cluster))
     }
 
-    @Test func a_name_that_cannot_be_had_waits_longer_each_time_and_holds_up_no_other() {
+    @Test func a_failing_name_backs_off_without_blocking_others() {
         var cluster = SimulatedCluster(count: 3, seed: 4)
         cluster.broken = ["n3.test"]
         for node in 0..<3 { cluster.start(node, names: Self.names) }
@@ -113,17 +113,17 @@ import Testing
         #expect(status?.failures == 4)
         #expect(status?.error == "no address")
         cluster.broken = []
-        cluster.give(1, .requested("n3.test"))
+        cluster.deliver(1, .renewalRequested("n3.test"))
         cluster.run(.seconds(60))
         #expect(agrees(cluster))
     }
 
-    @Test func a_request_of_an_operator_holds_until_there_is_a_certificate() {
+    @Test func a_forced_renewal_persists_until_it_succeeds() {
         var cluster = started(8, names: ["a.test"])
         cluster.run(.seconds(30))
         let before = cluster.nodes[0].published.certificates
         cluster.broken = ["a.test"]
-        cluster.give(1, .requested("a.test"))
+        cluster.deliver(1, .renewalRequested("a.test"))
         cluster.run(.seconds(30))
         #expect(cluster.nodes[0].published.certificates == before)
         #expect(cluster.nodes[2].machine.failingNames == ["a.test"])
@@ -135,7 +135,7 @@ import Testing
         #expect(cluster.orders["a.test"] == 3)
     }
 
-    @Test func nobody_takes_over_an_order_whose_records_need_an_hour() {
+    @Test func an_order_is_not_taken_over_during_slow_dns_propagation() {
         var cluster = SimulatedCluster(count: 3, seed: 10)
         cluster.propagation = ["a.test": .seconds(3_600)]
         for node in 0..<3 { cluster.start(node, names: ["a.test"]) }
@@ -144,15 +144,15 @@ import Testing
         #expect(agrees(cluster, names: ["a.test"]))
     }
 
-    @Test func another_email_address_is_told_without_an_order() {
+    @Test func a_new_email_address_is_sent_without_an_order() {
         var cluster = SimulatedCluster(count: 3, seed: 16)
         for node in 0..<3 { cluster.start(node, names: ["a.test"], email: "old@a.test") }
         cluster.run(.seconds(60))
         #expect(cluster.emails == [])
         for node in 0..<3 {
-            cluster.give(
+            cluster.deliver(
                 node,
-                .wanted(.init(authority: SimulatedCluster.authority, names: ["a.test"], email: "new@a.test"))
+                .configured(.init(authority: SimulatedCluster.authority, names: ["a.test"], email: "new@a.test"))
             )
             cluster.run(.seconds(10))
         }
@@ -160,7 +160,7 @@ import Testing
         #expect(cluster.orders["a.test"] == 1)
     }
 
-    @Test(arguments: seeds) func a_name_and_its_wildcard_are_proved_one_after_the_other(seed: UInt64) {
+    @Test(arguments: seeds) func a_name_and_its_wildcard_are_validated_sequentially(seed: UInt64) {
         let names = ["*.a.test", "*.b.test x.test", "a.test", "b.test", "c.test x.test"]
         var cluster = SimulatedCluster(count: 3, seed: seed)
         cluster.usesDNS = true
@@ -171,27 +171,27 @@ import Testing
         #expect(cluster.orders.values.allSatisfy { $0 == 1 })
     }
 
-    @Test func names_keep_their_certificates_until_they_have_one_together() {
+    @Test func names_keep_their_certificates_until_a_combined_one_is_issued() {
         var cluster = SimulatedCluster(count: 1, seed: 18)
         cluster.start(0, names: ["a.test", "b.test"])
         cluster.run(.seconds(60))
         cluster.broken = ["a.test b.test"]
         let together = ["a.test b.test"]
-        cluster.give(0, .wanted(.init(authority: SimulatedCluster.authority, names: together)))
+        cluster.deliver(0, .configured(.init(authority: SimulatedCluster.authority, names: together)))
         #expect(cluster.nodes[0].published.certificates.keys.sorted() == ["a.test", "b.test"])
         #expect(cluster.nodes[0].machine.pendingNames == together)
         cluster.run(.seconds(20))
         cluster.broken = []
-        cluster.give(0, .requested("b.test"))
+        cluster.deliver(0, .renewalRequested("b.test"))
         cluster.run(.seconds(60))
         #expect(cluster.nodes[0].published.certificates.keys.sorted() == together)
-        cluster.give(0, .wanted(.init(authority: SimulatedCluster.authority, names: ["b.test", "c.test"])))
+        cluster.deliver(0, .configured(.init(authority: SimulatedCluster.authority, names: ["b.test", "c.test"])))
         #expect(cluster.nodes[0].published.certificates["b.test"] != nil)
     }
 
-    @Test func a_time_is_parted_into_equal_parts_and_a_rest() {
-        #expect(Duration.seconds(7).parts(of: .seconds(3)) == [.seconds(3), .seconds(3), .seconds(1)])
-        #expect(Duration.zero.parts(of: .seconds(3)) == [])
+    @Test func a_duration_splits_into_intervals_and_a_remainder() {
+        #expect(Duration.seconds(7).split(of: .seconds(3)) == [.seconds(3), .seconds(3), .seconds(1)])
+        #expect(Duration.zero.split(of: .seconds(3)) == [])
     }
 
     @Test func a_node_that_joins_has_all_certificates_before_it_is_ready() {
@@ -211,7 +211,7 @@ import Testing
     }
 
     /// Records come from files and other members, so any number may be in them.
-    @Test(arguments: [Int.min, -1, .max - 1, .max]) func records_with_extreme_numbers_stop_nothing(number: Int) {
+    @Test(arguments: [Int.min, -1, .max - 1, .max]) func records_with_extreme_numbers_do_not_crash(number: Int) {
         let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
         let certificate = { (notBefore: Int, notAfter: Int) in
             """
@@ -221,9 +221,9 @@ import Testing
         }
         let texts = [
             (job.certificateSubject, certificate(number, 0)), (job.certificateSubject, certificate(0, number)),
-            (job.courseSubject, #"{"failures":\#(number)}"#),
-            (job.courseSubject, #"{"failures":0,"retryAt":\#(number)}"#),
-            (job.courseSubject, #"{"failures":0,"renewAt":\#(number)}"#),
+            (job.orderStateSubject, #"{"failures":\#(number)}"#),
+            (job.orderStateSubject, #"{"failures":0,"retryAt":\#(number)}"#),
+            (job.orderStateSubject, #"{"failures":0,"renewAt":\#(number)}"#),
         ]
         for (subject, text) in texts {
             for generation in [1, UInt64.max] {
@@ -233,7 +233,7 @@ import Testing
                 cluster.start(0, names: ["a.test"])
                 cluster.run(.seconds(30))
                 cluster.broken = []
-                cluster.give(0, .requested("a.test"))
+                cluster.deliver(0, .renewalRequested("a.test"))
                 cluster.run(.seconds(30))
                 let now = SimulatedCluster.beginning
                 #expect(cluster.nodes[0].published.certificates["a.test"]?.notAfter ?? 0 > now, "\(text)")
@@ -241,11 +241,11 @@ import Testing
         }
     }
 
-    @Test func all_nodes_know_the_answers_before_the_authority_looks() {
+    @Test func challenge_responses_reach_all_nodes_before_validation() {
         var cluster = started(7, names: ["a.test"])
-        while cluster.nodes.allSatisfy({ $0.published.answers.isEmpty }) { cluster.run(.milliseconds(1)) }
+        while cluster.nodes.allSatisfy({ $0.published.keyAuthorizations.isEmpty }) { cluster.run(.milliseconds(1)) }
         cluster.run(.milliseconds(200))
-        #expect(cluster.nodes.allSatisfy { $0.published.answers == ["token a.test": "answer"] })
+        #expect(cluster.nodes.allSatisfy { $0.published.keyAuthorizations == ["token a.test": "answer"] })
     }
 }
 
@@ -256,7 +256,7 @@ import Testing
         SharedRecord(subject: subject, generation: generation, rank: rank, text: text)
     }
 
-    @Test func the_same_record_holds_in_whatever_order_they_come() {
+    @Test func records_converge_in_any_arrival_order() {
         let records = [
             record("a", 1, "x"), record("a", 2, rank: 5), record("a", 2, rank: 9), record("a", 2, rank: 9, "~"),
         ]
@@ -270,10 +270,10 @@ import Testing
         #expect(digests.count == 1)
     }
 
-    @Test func an_answer_has_what_is_missing_as_far_as_it_fits() {
+    @Test func a_pull_returns_missing_records_up_to_the_size_limit() {
         var store = RecordStore()
         for number in 0..<5 { _ = store.store(record("s\(number)", 1, String(repeating: "x", count: 1_000))) }
-        let question = RecordExchange.question(having: [store.fingerprints[0]])
+        let question = RecordExchange.encodeRequest(having: [store.fingerprints[0]])
         let known = RecordExchange.hashes(of: question)
         #expect(known == [store.fingerprints[0]])
         #expect(store.missing(from: known, sizeMax: 1 << 20).count == 4)
@@ -281,9 +281,9 @@ import Testing
         #expect(store.missing(from: known, sizeMax: 1).count == 1)
     }
 
-    @Test func a_file_is_read_as_it_was_written_and_what_is_later_stays() throws {
+    @Test func a_file_round_trips_and_keeps_unknown_lines() throws {
         let later = Array("something that only a later release writes".utf8)
-        let text = CertificateFileContents(records: [record("a", 1), record("b", 7, "line\nline")], otherLines: [later])
+        let text = CertificateFileContents(records: [record("a", 1), record("b", 7, "line\nline")], unknownLines: [later])
         let read = try CertificateFileContents(text.bytes)
         #expect(read == text)
         for index in text.bytes.indices {

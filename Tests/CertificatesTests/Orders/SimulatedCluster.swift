@@ -49,7 +49,7 @@ struct SimulatedCluster {
     /// Whether DNS-01 challenges are used.
     var usesDNS = false
     /// Names being validated, without a wildcard's `*.`.
-    private var proving: Set<String> = []
+    private var validating: Set<String> = []
     /// Names whose DNS-01 record was already in use by another order.
     var collisions: [String] = []
     /// The email addresses sent to the CA after registration.
@@ -86,10 +86,10 @@ struct SimulatedCluster {
         (nodes[node].life, nodes[node].side, nodes[node].clockError, nodes[node].disk) = (
             life, before.side, before.clockError, disk
         )
-        give(node, .kept(disk))
-        give(
+        deliver(node, .restored(disk))
+        deliver(
             node,
-            .wanted(
+            .configured(
                 .init(
                     authority: Self.authority,
                     names: names,
@@ -100,7 +100,7 @@ struct SimulatedCluster {
             )
         )
         let wait = delay(100...1_500)
-        meet(after: wait)
+        announceMembers(after: wait)
         send(.event(.joined), to: node, after: wait)
     }
 
@@ -108,17 +108,17 @@ struct SimulatedCluster {
     mutating func kill(_ node: Int) {
         nodes[node].isUp = false
         nodes[node].life += 1
-        meet(after: .seconds(3))
+        announceMembers(after: .seconds(3))
     }
 
     /// Assigns each node to a network partition.
-    mutating func part(_ sides: [Int]) {
+    mutating func partition(_ sides: [Int]) {
         for (node, side) in sides.enumerated() { nodes[node].side = side }
-        meet(after: .seconds(3))
+        announceMembers(after: .seconds(3))
     }
 
     /// Tells all nodes which members are alive.
-    private mutating func meet(after time: Duration) {
+    private mutating func announceMembers(after time: Duration) {
         for node in nodes.indices where nodes[node].isUp {
             let others = nodes.indices.filter { $0 != node && nodes[$0].isUp && nodes[$0].side == nodes[node].side }
             send(.event(.members(others.map(Self.name), own: Self.name(node))), to: node, after: time)
@@ -126,7 +126,7 @@ struct SimulatedCluster {
     }
 
     /// Sends an event to a node now.
-    mutating func give(_ node: Int, _ event: CertificateStateMachine.Event) {
+    mutating func deliver(_ node: Int, _ event: CertificateStateMachine.Event) {
         perform(nodes[node].machine.step(moment(node), event), of: node)
     }
 
@@ -143,7 +143,7 @@ struct SimulatedCluster {
             now = max(now, min(eventAt, alarmAt))
             if let alarm, alarmAt < eventAt {
                 nodes[alarm].wakeAt = nil
-                give(alarm, .timer)
+                deliver(alarm, .timer)
             } else if let next {
                 let entry = queue.remove(at: next)
                 if nodes[entry.node].isUp, nodes[entry.node].life == entry.life { act(entry.action, at: entry.node) }
@@ -160,9 +160,9 @@ struct SimulatedCluster {
 
     private mutating func act(_ action: Action, at node: Int) {
         switch action {
-        case .event(let event): give(node, event)
+        case .event(let event): deliver(node, event)
         case .question(let question, let asker):
-            let (answer, effects) = nodes[node].machine.answer(moment(node), question, from: Self.name(asker))
+            let (answer, effects) = nodes[node].machine.respond(moment(node), question, from: Self.name(asker))
             perform(effects, of: node)
             let records = RecordExchange.records(of: answer)
             send(.event(.pulled(records, from: Self.name(node))), to: asker, after: delay(1...20))
@@ -175,36 +175,36 @@ struct SimulatedCluster {
             switch effect {
             case .wake(let time): nodes[node].wakeAt = time
             case .announce(let digest):
-                for other in nodes.indices where hears(other, node) {
+                for other in nodes.indices where canReach(other, node) {
                     send(.event(.announced(digest, by: Self.name(node))), to: other, after: delay(1...20))
                 }
             case .pull(let name, let hashes):
                 let other = nodes.firstIndex { $0.machine.own == name } ?? node
-                if hears(other, node) {
+                if canReach(other, node) {
                     send(
-                        .question(RecordExchange.question(having: hashes), from: node),
+                        .question(RecordExchange.encodeRequest(having: hashes), from: node),
                         to: other,
                         after: delay(1...20)
                     )
                 } else {
                     send(.event(.pulled(nil, from: name)), to: node, after: .seconds(2))
                 }
-            case .keep(let records): nodes[node].disk = records
+            case .persist(let records): nodes[node].disk = records
             case .begin(let assignment):
                 nodes[node].work[assignment.job] = assignment
                 send(.step(assignment, stage: 0), to: node, after: delay(20...200))
-            case .agreed(let job):
+            case .replicated(let job):
                 guard let assignment = nodes[node].work[job] else { continue }
                 send(.step(assignment, stage: 2), to: node, after: delay(20...2_000))
             case .publish(let published): nodes[node].published = published
-            case .ask(let job, _):
-                send(.event(.advised(job, nil, again: .seconds(21_600))), to: node, after: .seconds(1))
-            case .synchronized, .clockDiffers: break
+            case .fetchRenewalInfo(let job, _):
+                send(.event(.renewalInfoReceived(job, nil, again: .seconds(21_600))), to: node, after: .seconds(1))
+            case .synchronized, .clockSkew: break
             }
         }
     }
 
-    private func hears(_ one: Int, _ other: Int) -> Bool {
+    private func canReach(_ one: Int, _ other: Int) -> Bool {
         one != other && nodes[one].isUp && nodes[one].side == nodes[other].side
     }
 
@@ -215,39 +215,39 @@ struct SimulatedCluster {
         let job = assignment.job
         switch stage {
         case 0:
-            give(node, .clock(Self.beginning + Int(now.components.seconds)))
+            deliver(node, .clock(Self.beginning + Int(now.components.seconds)))
             if job.isAccount, var account = assignment.account {
-                account.email = nodes[node].machine.wish?.email
+                account.email = nodes[node].machine.desired?.email
                 emails.append(account.email)
-                return give(node, .ended(job, .account(account)))
+                return deliver(node, .ended(job, .account(account)))
             }
-            guard nodes[node].machine.isDue(job) else { return give(node, .ended(job, .dropped)) }
+            guard nodes[node].machine.isDue(job) else { return deliver(node, .ended(job, .dropped)) }
             if assignment.order == nil { orders[job.name, default: 0] += 1 }
             attempts[job.name, default: []].append(now)
             if job.isAccount {
-                let email = nodes[node].machine.wish?.email
+                let email = nodes[node].machine.desired?.email
                 let account = SharedAccount(key: "key", url: "https://ca.test/account/\(node)", email: email)
-                return give(node, .ended(job, .account(account)))
+                return deliver(node, .ended(job, .account(account)))
             }
             let order = assignment.order ?? "order \(orders[job.name] ?? 0) for \(job.name)"
-            give(node, .progress(job, .init(key: "key", order: order)))
+            deliver(node, .progress(job, .init(key: "key", order: order)))
             var time = delay(20...2_000)
-            for part in (propagation[job.name] ?? .zero).parts(of: CertificateStateMachine.reporting) {
+            for part in (propagation[job.name] ?? .zero).split(of: CertificateStateMachine.progressInterval) {
                 time += part
                 send(.event(.progress(job, .init(key: "key", order: order))), to: node, after: time)
             }
             send(.step(assignment, stage: 1), to: node, after: time)
         case 1:
-            if usesDNS, !proving.isDisjoint(with: job.places) { collisions.append(job.name) }
-            proving.formUnion(job.places)
+            if usesDNS, !validating.isDisjoint(with: job.challengeDomains) { collisions.append(job.name) }
+            validating.formUnion(job.challengeDomains)
             let order = "order \(orders[job.name] ?? 0) for \(job.name)"
-            give(node, .progress(job, .init(key: "key", order: order, answers: ["token \(job.name)": "answer"])))
+            deliver(node, .progress(job, .init(key: "key", order: order, keyAuthorizations: ["token \(job.name)": "answer"])))
         default:
-            proving.subtract(job.places)
+            validating.subtract(job.challengeDomains)
             if stuck.contains(job.name) {
-                return give(node, .ended(job, .failed(.init(text: "still at work", isTemporary: true))))
+                return deliver(node, .ended(job, .failed(.init(text: "still at work", isTemporary: true))))
             }
-            if broken.contains(job.name) { return give(node, .ended(job, .failed(.init(text: "no address")))) }
+            if broken.contains(job.name) { return deliver(node, .ended(job, .failed(.init(text: "no address")))) }
             issued += 1
             let notBefore = Self.beginning + Int(now.components.seconds)
             let text = """
@@ -255,7 +255,7 @@ struct SimulatedCluster {
                 "notAfter":\(notBefore + life + issued),"issuer":"ca","identifier":"a.b","account":"x"}
                 """
             guard let certificate = CanonicalJSON.decode(IssuedCertificate.self, from: Array(text.utf8)) else { return }
-            give(node, .ended(job, .issued(certificate)))
+            deliver(node, .ended(job, .issued(certificate)))
         }
     }
 }

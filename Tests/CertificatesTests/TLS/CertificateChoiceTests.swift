@@ -15,8 +15,8 @@ struct CertificateSelectorTests {
 
     private static func hello(_ name: String?, _ kinds: CertificateKeyTypes, isOld: Bool = false) -> ClientHello {
         var hello = ClientHello(serverName: name)
-        hello.keyKinds = kinds
-        hello.speaksTLS13 = !isOld
+        hello.keyTypes = kinds
+        hello.supportsTLS13 = !isOld
         return hello
     }
 
@@ -24,35 +24,35 @@ struct CertificateSelectorTests {
     func kinds() {
         let choice = Self.choice()
         #expect(choice.alternatives == [1, 3])
-        #expect(choice.place(for: Self.hello("shop.example", .all)) == 0)
-        #expect(choice.place(for: Self.hello("shop.example", .rsa)) == 1)
-        #expect(choice.place(for: Self.hello("a.b.example", .rsa)) == 3)
+        #expect(choice.certificateIndex(for: Self.hello("shop.example", .all)) == 0)
+        #expect(choice.certificateIndex(for: Self.hello("shop.example", .rsa)) == 1)
+        #expect(choice.certificateIndex(for: Self.hello("a.b.example", .rsa)) == 3)
         // This name has no other certificate.
-        #expect(choice.place(for: Self.hello("c.example", .rsa)) == 2)
-        #expect(choice.place(for: Self.hello("shop.example", .ed25519)) == 0)
+        #expect(choice.certificateIndex(for: Self.hello("c.example", .rsa)) == 2)
+        #expect(choice.certificateIndex(for: Self.hello("shop.example", .ed25519)) == 0)
         for name in [nil, "else.example"] {
-            #expect(choice.place(for: Self.hello(name, .all)) == 0)
-            #expect(choice.place(for: Self.hello(name, .rsa)) == 1)
+            #expect(choice.certificateIndex(for: Self.hello(name, .all)) == 0)
+            #expect(choice.certificateIndex(for: Self.hello(name, .rsa)) == 1)
         }
     }
 
     @Test("the listener's cipher suites restrict the key type for TLS 1.2 clients")
     func suites() {
         let choice = Self.choice(["ECDHE-RSA-AES128-GCM-SHA256"])
-        #expect(choice.place(for: Self.hello("shop.example", .all, isOld: true)) == 1)
-        #expect(choice.place(for: Self.hello("shop.example", .all)) == 0)
+        #expect(choice.certificateIndex(for: Self.hello("shop.example", .all, isOld: true)) == 1)
+        #expect(choice.certificateIndex(for: Self.hello("shop.example", .all)) == 0)
     }
 
     @Test("a request is misdirected if only another certificate covers its host")
     func elsewhere() {
         let choice = Self.choice()
-        #expect(choice.isElsewhere("c.example", than: 0))
-        #expect(!choice.isElsewhere("shop.example", than: 1))
-        #expect(!choice.isElsewhere("a.b.example", than: 3))
-        #expect(!choice.isElsewhere("unknown.example", than: 0))
-        var shown = PresentedCertificate(choice, place: 0)
+        #expect(choice.isMisdirected("c.example", than: 0))
+        #expect(!choice.isMisdirected("shop.example", than: 1))
+        #expect(!choice.isMisdirected("a.b.example", than: 3))
+        #expect(!choice.isMisdirected("unknown.example", than: 0))
+        var shown = PresentedCertificate(choice, index: 0)
         let verdicts = ["shop.example", "c.example", "c.example", "shop.example"].map { host in
-            Array(host.utf8).withUnsafeBytes { shown.isElsewhere($0) }
+            Array(host.utf8).withUnsafeBytes { shown.isMisdirected($0) }
         }
         #expect(verdicts == [false, true, true, false])
     }

@@ -5,9 +5,9 @@ import Testing
 @Suite struct ExpiryWarningTests {
     private static let day = 86_400
 
-    @Test func what_lives_long_is_named_two_weeks_before_its_end() {
+    @Test func a_long_lived_certificate_warns_two_weeks_before_expiry() {
         func text(_ daysLeft: Int, of days: Int) -> String? {
-            ExpiryWarning.text("/a.pem", from: 0, to: days * Self.day, at: (days - daysLeft) * Self.day)
+            ExpiryWarning.message("/a.pem", from: 0, to: days * Self.day, at: (days - daysLeft) * Self.day)
         }
         #expect(text(15, of: 90) == nil && text(14, of: 90) == nil)
         #expect(text(13, of: 90) == "/a.pem expires on 1970-04-01 00:00 UTC; renew it")
@@ -16,14 +16,14 @@ import Testing
         #expect(text(0, of: 90) != nil && text(-1, of: 90) == nil)
     }
 
-    @Test func the_log_is_told_when_something_arises_and_again_as_long_as_it_lasts() {
+    @Test func an_ongoing_problem_is_logged_once_per_interval() {
         var told = RepeatedLogThrottle(interval: 60)
-        #expect(told.untold(["a"], at: 0) == ["a"])
-        #expect(told.untold(["a", "b"], at: 30) == ["b"])
-        #expect(told.untold(["a", "b"], at: 60) == ["a"])
-        #expect(told.untold([], at: 61) == [])
-        #expect(told.untold(["a"], at: 62) == ["a"])
+        #expect(told.due(["a"], at: 0) == ["a"])
+        #expect(told.due(["a", "b"], at: 30) == ["b"])
+        #expect(told.due(["a", "b"], at: 60) == ["a"])
+        #expect(told.due([], at: 61) == [])
+        #expect(told.due(["a"], at: 62) == ["a"])
         // The clock was set back.
-        #expect(told.untold(["a"], at: 10) == ["a"])
+        #expect(told.due(["a"], at: 10) == ["a"])
     }
 }

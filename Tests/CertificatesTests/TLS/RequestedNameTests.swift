@@ -2,7 +2,7 @@ import Certificates
 import Testing
 
 @Suite struct BackendSNITests {
-    @Test func the_host_of_a_request_is_the_name_that_tls_asks_for() {
+    @Test func the_request_host_becomes_the_sni_name() {
         let names = [
             "a.example": "a.example", "A.Example:8443": "a.example", "a.example.": "a.example",
             "my_app.example.:80": "my_app.example", "localhost": "localhost",

@@ -10,13 +10,13 @@ struct ServerNameIndexTests {
         ["*.example"],
     ])
 
-    @Test func clients_that_ask_for_no_name_get_the_certificate_of_an_address() {
+    @Test func clients_without_sni_get_the_ip_address_certificate() {
         let names = ServerNameIndex([["a.test"], ["b.test"], ["203.0.113.7"]])
-        #expect(names.place(for: nil) == 2 && names.place(for: "b.test") == 1 && names.place(for: "c.test") == 0)
-        #expect(ServerNameIndex([["a.test"], ["b.test"]]).place(for: nil) == 0)
+        #expect(names.indexOrDefault(for: nil) == 2 && names.indexOrDefault(for: "b.test") == 1 && names.indexOrDefault(for: "c.test") == 0)
+        #expect(ServerNameIndex([["a.test"], ["b.test"]]).indexOrDefault(for: nil) == 0)
     }
 
-    @Test func addresses_have_the_names_by_which_authorities_ask() {
+    @Test func addresses_have_reverse_dns_names_for_acme_validation() {
         #expect(IPAddress("203.0.113.7")?.reverseName == "7.113.0.203.in-addr.arpa")
         let zeros = String(repeating: "0.", count: 23)
         #expect(IPAddress("2001:db8::7")?.reverseName == "7.\(zeros)8.b.d.0.1.0.0.2.ip6.arpa")
@@ -51,7 +51,7 @@ struct ServerNameIndexTests {
 
     @Test("dates are formatted in UTC")
     func days() {
-        #expect(UTCDateFormat.text(0) == "1970-01-01 00:00 UTC")
-        #expect(UTCDateFormat.text(1_709_251_199) == "2024-02-29 23:59 UTC")
+        #expect(UTCDateFormat.format(0) == "1970-01-01 00:00 UTC")
+        #expect(UTCDateFormat.format(1_709_251_199) == "2024-02-29 23:59 UTC")
     }
 }

@@ -4,11 +4,11 @@ import Testing
 @testable import Certificates
 
 @Suite struct SubjectFormatterTests {
-    @Test func what_is_no_certificate_has_none() {
+    @Test func malformed_der_has_an_empty_subject() {
         for bytes: [UInt8] in [
             [], [0x30], [0x30, 0x84, 0xFF, 0xFF, 0xFF, 0xFF], [0x30, 0x82, 0xFF], [0x30, 0x02, 0x30, 0x00],
         ] {
-            #expect(SubjectFormatter.text(der: bytes) == "")
+            #expect(SubjectFormatter.format(der: bytes) == "")
         }
     }
 
@@ -29,9 +29,9 @@ import Testing
         return parts
     }
 
-    @Test func names_are_told_so_that_they_can_be_read_again_trials() async throws {
+    @Test func escaped_subjects_round_trip_trials() async throws {
         let signs = ["a", " ", ",", "+", "\"", "\\", "<", ";", "#", "=", "ü", "\n", "\0", "CN=", "é😀"]
-        try await tryInputs(1_000) { maker in
+        try await checkProperty(1_000) { maker in
             let names = (0..<maker.below(5)).map { _ in maker.text(of: signs, below: 8) }
             let relatives = names.flatMap { name in
                 DERWriter.value(
@@ -41,11 +41,11 @@ import Testing
             }
             let start: [UInt8] = [0xA0, 3, 2, 1, 2, 2, 1, 5, 0x30, 0, 0x30, 0, 0x30, 0]
             let certificate = DERWriter.value(0x30, DERWriter.value(0x30, start + DERWriter.value(0x30, relatives)))
-            let text = SubjectFormatter.text(der: certificate)
+            let text = SubjectFormatter.format(der: certificate)
             try #require(text.utf8.allSatisfy { (0x20...0x7E).contains($0) })
             let expected = names.isEmpty ? [[]] : names.reversed().map { Array("CN=\($0)".utf8) }
             try #require(Self.parts(of: text) == expected, "\(names)")
-            let changed = SubjectFormatter.text(
+            let changed = SubjectFormatter.format(
                 der: maker.mutated(certificate, pieces: ["\0", "\u{30}", "\u{31}", "\u{C}"])
             )
             try #require(changed.utf8.allSatisfy { (0x20...0x7E).contains($0) })

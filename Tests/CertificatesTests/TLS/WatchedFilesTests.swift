@@ -17,7 +17,7 @@ import Testing
         func load() throws { if self.isBad.withLockedValue({ $0 }) { throw TLSFileError("a", "bad") } }
     }
 
-    @Test func what_kept_files_from_being_read_may_be_over_without_a_change_of_theirs() {
+    @Test func a_failed_load_is_retried_without_a_file_change() {
         let path = "/tmp/apus-watched-\(getpid())"
         mkdir(path, 0o700)
         defer { rmdir(path) }
@@ -26,13 +26,13 @@ import Testing
         chmod(path, 0o701)
         files.isBad.withLockedValue { $0 = true }
         // The error is reported once, on the second check.
-        #expect([files.refresh(), files.refresh(), files.refresh()] == [.none, .refused("a: bad"), .none])
+        #expect([files.refresh(), files.refresh(), files.refresh()] == [.none, .rejected("a: bad"), .none])
         files.isBad.withLockedValue { $0 = false }
-        #expect([files.refresh(), files.refresh()] == [.taken, .none])
+        #expect([files.refresh(), files.refresh()] == [.reloaded, .none])
     }
 
-    @Test func too_many_open_files_have_a_remedy_of_their_own() {
-        #expect(TLSFileError.unreadable("a", EMFILE).text.hasSuffix("more open files (LimitNOFILE= of its unit)"))
-        #expect(TLSFileError.unreadable("a", ENOENT).text.hasSuffix("check the path"))
+    @Test func descriptor_exhaustion_has_a_specific_remedy() {
+        #expect(TLSFileError.unreadable("a", EMFILE).message.hasSuffix("more open files (LimitNOFILE= of its unit)"))
+        #expect(TLSFileError.unreadable("a", ENOENT).message.hasSuffix("check the path"))
     }
 }

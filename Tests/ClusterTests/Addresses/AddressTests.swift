@@ -48,38 +48,38 @@ struct AddressTests {
     }
 
     @Test("a remote seed takes precedence over a local one in any order")
-    func grounds() throws {
+    func selectionReason() throws {
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
         let own = LocalGossipAddresses.hostAddresses().compactMap { $0.count == 4 ? PeerAddress(bytes: $0, port: 7_946) : nil }
         for other in own where !other.isLoopback {
             // A local address is its own source address. Here it stands in for a remote seed.
-            let found = LocalGossipAddresses(bound: bound, advertise: nil, seeds: own, isHere: { $0 != other })
-            #expect(try #require(found).grounds == .wayToSeed)
+            let found = LocalGossipAddresses(bound: bound, advertise: nil, seeds: own, isOnThisHost: { $0 != other })
+            #expect(try #require(found).reason == .routeToSeed)
             #expect(found?.advertised == other)
-            let here = LocalGossipAddresses(bound: bound, advertise: nil, seeds: [other], isHere: { _ in true })
-            #expect(try #require(here).grounds == .ownSeed)
+            let here = LocalGossipAddresses(bound: bound, advertise: nil, seeds: [other], isOnThisHost: { _ in true })
+            #expect(try #require(here).reason == .localSeed)
             #expect(here?.advertised == other)
         }
         let loopback = try #require(try self.own("0.0.0.0", seeds: [self.peer("127.0.0.1")]))
-        #expect(loopback.grounds == .defaultRoute)
+        #expect(loopback.reason == .defaultRoute)
         // An IPv4 socket has no route to an IPv6 seed.
-        #expect(try self.own("0.0.0.0", seeds: [self.peer("2001:db8::1")])?.grounds == .defaultRoute)
-        #expect(try self.own("10.0.0.5")?.grounds == .given)
-        #expect(try self.own("0.0.0.0", advertise: "192.0.2.9")?.grounds == .given)
+        #expect(try self.own("0.0.0.0", seeds: [self.peer("2001:db8::1")])?.reason == .defaultRoute)
+        #expect(try self.own("10.0.0.5")?.reason == .configured)
+        #expect(try self.own("0.0.0.0", advertise: "192.0.2.9")?.reason == .configured)
     }
 
     @Test("a node's own addresses are known")
     func isOwn() throws {
         let host: Set<[UInt8]> = [[10, 0, 0, 5]]
         let specific = try #require(try self.own("10.0.0.6", advertise: "192.0.2.9"))
-        #expect(try specific.isOwn(self.peer("192.0.2.9"), hostAddresses: host))
-        #expect(try specific.isOwn(self.peer("10.0.0.6"), hostAddresses: host))
-        #expect(try !specific.isOwn(self.peer("10.0.0.5"), hostAddresses: host))
+        #expect(try specific.isLocal(self.peer("192.0.2.9"), hostAddresses: host))
+        #expect(try specific.isLocal(self.peer("10.0.0.6"), hostAddresses: host))
+        #expect(try !specific.isLocal(self.peer("10.0.0.5"), hostAddresses: host))
         let wildcard = try #require(try self.own("0.0.0.0", advertise: "192.0.2.9"))
-        #expect(try wildcard.isOwn(self.peer("10.0.0.5"), hostAddresses: host))
-        #expect(try wildcard.isOwn(self.peer("127.0.0.1"), hostAddresses: host))
-        #expect(try !wildcard.isOwn(self.peer("10.0.0.5", 7_947), hostAddresses: host))
-        #expect(try !wildcard.isOwn(self.peer("10.0.0.7"), hostAddresses: host))
+        #expect(try wildcard.isLocal(self.peer("10.0.0.5"), hostAddresses: host))
+        #expect(try wildcard.isLocal(self.peer("127.0.0.1"), hostAddresses: host))
+        #expect(try !wildcard.isLocal(self.peer("10.0.0.5", 7_947), hostAddresses: host))
+        #expect(try !wildcard.isLocal(self.peer("10.0.0.7"), hostAddresses: host))
     }
 
     @Test(
@@ -95,8 +95,8 @@ struct AddressTests {
     func follows(before: String, after: String, host: [String], expected: String) throws {
         let bytes = Set(try host.map { try self.peer($0).bytes })
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
-        let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), grounds: .defaultRoute)
-        let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), grounds: .defaultRoute)
+        let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), reason: .defaultRoute)
+        let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), reason: .defaultRoute)
         #expect(try new.keeping(old, hostAddresses: bytes).all == [self.peer(expected)])
     }
 
@@ -104,13 +104,13 @@ struct AddressTests {
     func followsBoth() throws {
         let bound = try SocketAddress(ipAddress: "::", port: 7_946)
         let (four, six, next) = (try self.peer("10.0.0.1"), try self.peer("fd00::1"), try self.peer("fd00::2"))
-        let old = LocalGossipAddresses(bound: bound, advertised: four, second: six, grounds: .defaultRoute)
-        let moved = LocalGossipAddresses(bound: bound, advertised: next, second: four, grounds: .defaultRoute)
+        let old = LocalGossipAddresses(bound: bound, advertised: four, secondary: six, reason: .defaultRoute)
+        let moved = LocalGossipAddresses(bound: bound, advertised: next, secondary: four, reason: .defaultRoute)
         #expect(moved.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [four, six])
         #expect(moved.keeping(old, hostAddresses: [four.bytes, next.bytes]).all == [four, next])
-        let alone = LocalGossipAddresses(bound: bound, advertised: next, grounds: .defaultRoute)
+        let alone = LocalGossipAddresses(bound: bound, advertised: next, reason: .defaultRoute)
         #expect(alone.keeping(old, hostAddresses: [next.bytes]).all == [next])
-        let better = LocalGossipAddresses(bound: bound, advertised: next, second: four, grounds: .wayToSeed)
+        let better = LocalGossipAddresses(bound: bound, advertised: next, secondary: four, reason: .routeToSeed)
         #expect(better.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [next, four])
     }
 
@@ -162,65 +162,65 @@ struct SeedTableTests {
     private let seeds = ["a", "b"].map { ClusterSettings.Seed(host: $0, port: 7_946) }
 
     @Test("an unresolved seed is represented by a placeholder")
-    func standsIn() throws {
-        var book = SeedTable(self.seeds)
-        #expect(try book.addresses(for: self.own()).map(\.isUnspecified) == [true])
-        #expect(book.isIncomplete)
-        let missing = book.receive(
+    func usesPlaceholder() throws {
+        var table = SeedTable(self.seeds)
+        #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
+        #expect(table.isIncomplete)
+        let missing = table.receive(
             .init(addresses: [.failure(Failure(text: "x")), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
         )
         #expect(missing.map(\.reason) == ["x", "y"])
-        #expect(try book.addresses(for: self.own()).map(\.isUnspecified) == [true])
-        _ = book.receive(
+        #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
+        _ = table.receive(
             .init(addresses: [.success([try self.peer("10.0.0.2")]), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
         )
-        #expect(try book.addresses(for: self.own()) == [self.peer("10.0.0.2")])
-        #expect(book.isIncomplete)
+        #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2")])
+        #expect(table.isIncomplete)
     }
 
     @Test("addresses survive a failed lookup and follow a changed one")
     func remembers() throws {
-        var book = SeedTable(self.seeds)
-        _ = book.receive(
+        var table = SeedTable(self.seeds)
+        _ = table.receive(
             .init(
                 addresses: [.success([try self.peer("10.0.0.2")]), .success([try self.peer("10.0.0.3")])],
                 hostAddresses: []
             ),
             now: .zero
         )
-        _ = book.receive(
+        _ = table.receive(
             .init(addresses: [.failure(Failure(text: "x")), .success([try self.peer("10.0.0.4")])], hostAddresses: []),
             now: .zero
         )
-        #expect(try book.addresses(for: self.own()) == [self.peer("10.0.0.2"), self.peer("10.0.0.4")])
+        #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2"), self.peer("10.0.0.4")])
     }
 
     @Test("local, unreachable and duplicate addresses are excluded")
     func leavesOut() throws {
-        var book = SeedTable(self.seeds)
+        var table = SeedTable(self.seeds)
         let addresses = try ["10.0.0.1", "2001:db8::1", "0.0.0.0", "10.0.0.2", "10.0.0.2"].map { try self.peer($0) }
-        _ = book.receive(.init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []), now: .zero)
-        #expect(try book.addresses(for: self.own()) == [self.peer("10.0.0.2")])
-        _ = book.receive(
+        _ = table.receive(.init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []), now: .zero)
+        #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2")])
+        _ = table.receive(
             .init(addresses: [.success([addresses[0]]), .success([addresses[0]])], hostAddresses: []),
             now: .zero
         )
-        #expect(try book.addresses(for: self.own()).isEmpty)
+        #expect(try table.addresses(for: self.own()).isEmpty)
     }
 
     @Test("a local seed stays local while its interface is down")
     func ownSeed() throws {
-        var book = SeedTable(self.seeds)
+        var table = SeedTable(self.seeds)
         let (own, other) = (try self.peer("10.0.0.1"), try self.peer("10.0.0.2"))
-        _ = book.receive(
+        _ = table.receive(
             .init(addresses: [.success([own]), .success([other])], hostAddresses: [own.bytes]),
             now: .zero
         )
-        #expect(book.isHere(own) && !book.isHere(other))
-        _ = book.receive(.init(addresses: [.success([own]), .success([other])], hostAddresses: []), now: .zero)
-        #expect(book.isHere(own) && !book.isHere(other))
+        #expect(table.isOnThisHost(own) && !table.isOnThisHost(other))
+        _ = table.receive(.init(addresses: [.success([own]), .success([other])], hostAddresses: []), now: .zero)
+        #expect(table.isOnThisHost(own) && !table.isOnThisHost(other))
     }
 
     @Test("an IP literal resolves without DNS, and an invalid name fails")

@@ -16,7 +16,7 @@ struct SeedLookupTests {
         _ find: @escaping @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult
     ) -> SeedLookup {
         var settings = SeedLookup.Intervals()
-        settings.find = find
+        settings.resolve = find
         return SeedLookup(eventLoop: loop, settings: settings)
     }
 

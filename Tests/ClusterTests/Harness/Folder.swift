@@ -22,10 +22,10 @@ final class TestStateDirectory: Sendable {
 
     /// The names of the files in the directory.
     var names: [String] {
-        guard let folder = opendir(self.path) else { return [] }
-        defer { closedir(folder) }
+        guard let directory = opendir(self.path) else { return [] }
+        defer { closedir(directory) }
         var names: [String] = []
-        while let entry = readdir(folder) {
+        while let entry = readdir(directory) {
             let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
                 pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
             }
@@ -42,7 +42,7 @@ final class TestStateDirectory: Sendable {
     }
 
     /// Creates a subdirectory.
-    func makeFolder(_ name: String) throws {
+    func makeDirectory(_ name: String) throws {
         try #require(mkdir("\(self.path)/\(name)", 0o755) == 0)
     }
 
@@ -51,7 +51,7 @@ final class TestStateDirectory: Sendable {
     func writeKeys(_ numbers: UInt64..., name: String = "cluster.key") throws -> ClusterSettings.Security {
         let texts = numbers.map { number in
             var generator = DeterministicGenerator(state: number)
-            return ClusterKey.newText(using: &generator)
+            return ClusterKey.generateBase64(using: &generator)
         }
         return .keyFile(try self.write(name, texts.joined(separator: "\n")))
     }

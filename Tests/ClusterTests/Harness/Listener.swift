@@ -32,14 +32,14 @@ final class FixedReplyServer: Sendable {
     }
 
     /// Listens at a port that the kernel chooses, and sends these bytes on each connection.
-    static func open(saying words: [UInt8] = []) async throws -> FixedReplyServer {
+    static func open(replying reply: [UInt8] = []) async throws -> FixedReplyServer {
         let record = Watched(Record())
         let connections = NIOLockedValueBox<[any Channel]>([])
         let channel = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
                 connections.withLockedValue { $0.append(channel) }
                 return channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(ReplyHandler(words: words, record: record))
+                    try channel.pipeline.syncOperations.addHandler(ReplyHandler(reply: reply, record: record))
                 }
             }
             .bind(host: "127.0.0.1", port: 0).get()
@@ -56,18 +56,18 @@ final class FixedReplyServer: Sendable {
         typealias InboundIn = ByteBuffer
         typealias OutboundOut = ByteBuffer
 
-        private let words: [UInt8]
+        private let reply: [UInt8]
         private let record: Watched<Record>
 
-        init(words: [UInt8], record: Watched<Record>) {
-            self.words = words
+        init(reply: [UInt8], record: Watched<Record>) {
+            self.reply = reply
             self.record = record
         }
 
         func channelActive(context: ChannelHandlerContext) {
             self.record.change { $0.opened += 1 }
-            guard !self.words.isEmpty else { return }
-            context.writeAndFlush(self.wrapOutboundOut(ByteBuffer(bytes: self.words)), promise: nil)
+            guard !self.reply.isEmpty else { return }
+            context.writeAndFlush(self.wrapOutboundOut(ByteBuffer(bytes: self.reply)), promise: nil)
         }
 
         func channelInactive(context: ChannelHandlerContext) {

@@ -13,7 +13,7 @@ final class TestNode: Sendable {
     struct Observed: Sendable {
         var views: [ClusterView] = []
         var loads: [MemberIdentity: [LoadReport]] = [:]
-        var opinions: [MemberIdentity: [HealthReport]] = [:]
+        var healthReports: [MemberIdentity: [HealthReport]] = [:]
         var gone: [MemberIdentity] = []
         var joins = 0
         /// The members that the node knew when it had joined.
@@ -22,15 +22,15 @@ final class TestNode: Sendable {
         /// The hashes of other members' certificate records.
         var digests: [String: UInt64] = [:]
         /// The active overrides at the moment when the node had joined.
-        var decisionsWhenJoined: [BackendOverride] = []
+        var overridesWhenJoined: [BackendOverride] = []
 
         var view: ClusterView? { self.views.last }
         /// The overrides that add or remove backends.
-        var additions: [BackendOverride] { (self.view?.decisions ?? []).filter { $0.kind == .addition } }
+        var additions: [BackendOverride] { (self.view?.overrides ?? []).filter { $0.kind == .addition } }
 
         /// The names of the other live members.
         var others: [String] {
-            self.view?.living.map(\.identity.name).filter { $0 != self.view?.own.name } ?? []
+            self.view?.live.map(\.identity.name).filter { $0 != self.view?.local.name } ?? []
         }
 
         func state(of name: String) -> MemberState? {
@@ -39,9 +39,9 @@ final class TestNode: Sendable {
     }
 
     let name: String
-    let told = Watched(Observed())
+    let observed = Watched(Observed())
     let load = NIOLockedValueBox(LoadReport())
-    let opinions = NIOLockedValueBox<[HealthReport]>([])
+    let healthReports = NIOLockedValueBox<[HealthReport]>([])
     /// The node's simulated DNS results.
     let names = NIOLockedValueBox<[PeerLookupResult.Question: PeerLookupResult]>([:])
     /// The certificate response, which is appended to the echoed request.
@@ -55,10 +55,10 @@ final class TestNode: Sendable {
     static var gossip: GossipSettings {
         var settings = GossipSettings()
         settings.probePeriod = .milliseconds(100)
-        settings.newsInterval = .milliseconds(20)
+        settings.updateInterval = .milliseconds(20)
         settings.digestInterval = .milliseconds(100)
-        settings.reviveInterval = .milliseconds(100)
-        settings.findTime = .milliseconds(300)
+        settings.reconnectInterval = .milliseconds(100)
+        settings.discoveryTimeout = .milliseconds(300)
         settings.suspicion = .milliseconds(600) ... .milliseconds(1_500)
         return settings
     }
@@ -82,7 +82,7 @@ final class TestNode: Sendable {
         var settings = ClusterSettings(
             nodeName: name,
             epoch: epoch,
-            facts: MemberMetadata(host: "host", zone: "here", version: "1"),
+            metadata: MemberMetadata(host: "host", zone: "here", version: "1"),
             bindAddress: isAlone ? nil : try bind ?? SocketAddress(ipAddress: "127.0.0.1", port: 0),
             advertise: advertise,
             seeds: seeds,
@@ -94,30 +94,30 @@ final class TestNode: Sendable {
         settings.gossip = gossip
         settings.lookup = lookup
         var hooks = ClusterHooks()
-        let told = self.told
+        let observed = self.observed
         let load = self.load
-        let opinions = self.opinions
-        hooks.onView = { view in told.change { $0.views.append(view) } }
-        hooks.onLoad = { member, report, _ in told.change { $0.loads[member, default: []].append(report) } }
-        hooks.onOpinions = { member, opinions in told.change { $0.opinions[member, default: []] += opinions } }
-        hooks.onGone = { member in told.change { $0.gone.append(member) } }
+        let healthReports = self.healthReports
+        hooks.onView = { view in observed.change { $0.views.append(view) } }
+        hooks.onLoad = { member, report, _ in observed.change { $0.loads[member, default: []].append(report) } }
+        hooks.onHealthReports = { member, healthReports in observed.change { $0.healthReports[member, default: []] += healthReports } }
+        hooks.onMemberGone = { member in observed.change { $0.gone.append(member) } }
         hooks.onJoined = {
-            told.change { told in
-                told.joins += 1
-                told.othersWhenJoined = told.others
-                told.decisionsWhenJoined = told.view?.decisions ?? []
+            observed.change { observed in
+                observed.joins += 1
+                observed.othersWhenJoined = observed.others
+                observed.overridesWhenJoined = observed.view?.overrides ?? []
             }
         }
-        hooks.onRenamed = { name in told.change { $0.names.append(name) } }
+        hooks.onRenamed = { name in observed.change { $0.names.append(name) } }
         let lists = self.names
         let certificates = self.certificates
         hooks.certificates = { question, _ in certificates.withLockedValue { $0.map { question + $0 } } }
-        hooks.onCertificateDigest = { name, digest in told.change { $0.digests[name] = digest } }
-        hooks.nameList = { question in lists.withLockedValue { $0[question] } }
+        hooks.onCertificateDigest = { name, digest in observed.change { $0.digests[name] = digest } }
+        hooks.localLookupResult = { question in lists.withLockedValue { $0[question] } }
         // Echoes the request with the node's name appended. An empty request gets no response.
-        hooks.onInquiry = { $0.isEmpty ? nil : $0 + Array(name.utf8) }
+        hooks.onPeerQuery = { $0.isEmpty ? nil : $0 + Array(name.utf8) }
         hooks.sampleLoad = { _ in load.withLockedValue { $0 } }
-        hooks.sampleOpinions = { _ in opinions.withLockedValue { $0 } }
+        hooks.sampleHealthReports = { _ in healthReports.withLockedValue { $0 } }
         let logger = self.log.logger
         let service = try ClusterService(
             settings: settings,
@@ -157,35 +157,35 @@ final class TestNode: Sendable {
 
     /// Waits until exactly these members are alive besides the node.
     func untilOthers(_ names: String...) async throws {
-        try await self.told.until { $0.others == names.sorted() }
+        try await self.observed.until { $0.others == names.sorted() }
     }
 
     /// Waits until an override is active here.
-    func untilDecided(_ subject: BackendOverride.Subject, _ value: UInt32?) async throws {
-        try await self.told.until { told in
-            told.view.map { $0.decisions.first { $0.subject == subject }?.value == value } ?? false
+    func untilOverridden(_ subject: BackendOverride.Subject, _ value: UInt32?) async throws {
+        try await self.observed.until { observed in
+            observed.view.map { $0.overrides.first { $0.subject == subject }?.value == value } ?? false
         }
     }
 
     /// Waits until exactly these backend additions and removals are active.
     func untilListed(_ changes: [BackendOverride.Subject: UInt32]) async throws {
-        try await self.told.until { told in
-            told.additions.count == changes.count && told.additions.allSatisfy { changes[$0.subject] == $0.value }
+        try await self.observed.until { observed in
+            observed.additions.count == changes.count && observed.additions.allSatisfy { changes[$0.subject] == $0.value }
         }
     }
 
     /// Waits until this many packets or transfers were dropped for a reason.
-    func untilDropped(_ transport: TrafficCount.Transport, _ fault: PacketDropReason, atLeast count: UInt64) async throws {
+    func untilDropped(_ transport: TrafficCount.Transport, _ reason: PacketDropReason, atLeast count: UInt64) async throws {
         while true {
             let dropped = await self.service.report().traffic.first {
-                $0.transport == transport && $0.outcome == fault.name
+                $0.transport == transport && $0.outcome == reason.name
             }
             if let dropped, dropped.packets >= count { return }
             try await Task.sleep(for: .milliseconds(10))
         }
     }
 
-    var identity: MemberIdentity { self.told.value.view?.own ?? MemberIdentity(name: self.name, epoch: 0) }
+    var identity: MemberIdentity { self.observed.value.view?.local ?? MemberIdentity(name: self.name, epoch: 0) }
 }
 
 /// Runs nodes for the length of a test.

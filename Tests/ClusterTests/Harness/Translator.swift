@@ -56,7 +56,7 @@ final class TestNAT: Sendable {
     }
 
     /// Forwards to this node from now on.
-    func lead(to seed: ClusterSettings.Seed) throws {
+    func forward(to seed: ClusterSettings.Seed) throws {
         let address = try SocketAddress(ipAddress: seed.host, port: seed.port)
         self.state.withLockedValue { $0.target = address }
     }
@@ -144,8 +144,8 @@ final class TestNAT: Sendable {
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             let envelope = self.unwrapInboundIn(data)
-            let answer = AddressedEnvelope(remoteAddress: self.source, data: envelope.data)
-            self.front.writeAndFlush(answer, promise: nil)
+            let response = AddressedEnvelope(remoteAddress: self.source, data: envelope.data)
+            self.front.writeAndFlush(response, promise: nil)
         }
     }
 

@@ -34,7 +34,7 @@ final class RecordingUDPRelay: Sendable {
     }
 
     /// Forwards datagrams to this address from now on.
-    func handOn(to seed: ClusterSettings.Seed) throws {
+    func forward(to seed: ClusterSettings.Seed) throws {
         let address = try SocketAddress(ipAddress: seed.host, port: seed.port)
         self.target.withLockedValue { $0 = address }
     }

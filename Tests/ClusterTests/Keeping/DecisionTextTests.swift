@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Override file format")
 struct OverrideFileContentsTests {
-    private func decisions(_ generator: inout FuzzInputGenerator) -> [BackendOverride] {
+    private func overrides(_ generator: inout FuzzInputGenerator) -> [BackendOverride] {
         let names = ["", "api", "10.0.1.10:8000", "[::1]:80", "with space", "ü 100%\n", "%", "-", "a/../b"]
         return (0..<Int.random(in: 0...8, using: &generator)).map { _ in
             BackendOverride(
@@ -27,26 +27,26 @@ struct OverrideFileContentsTests {
     }
 
     @Test("overrides round-trip")
-    func roundTrials() async throws {
+    func fuzzRoundTrip() async throws {
         let others = ["", "max_connections 5 1.0 - a web b", "drain 1 1.0 - one api b more", "end 7 0"]
             .map { Array($0.utf8) }
-        try await tryInputs(300) { maker in
-            let kept = OverrideFileContents(self.decisions(&maker), otherLines: maker.chance(50) ? [] : others)
+        try await checkProperty(300) { maker in
+            let kept = OverrideFileContents(self.overrides(&maker), unknownLines: maker.chance(50) ? [] : others)
             try #require(try OverrideFileContents(kept.bytes(.override), .override) == kept)
         }
     }
 
     @Test("every line is parsed or preserved, and round-trips")
-    func lineTrials() async throws {
+    func lineFuzz() async throws {
         let lines = [
             "drain 1 1764057600000.0 - lb%201 api 10.0.1.10:8000", "weight - 5.1 99 %% a b", "weight 256 0.0 - % % %",
         ]
         let pieces = [" ", "-", "%", "%20", "0", "4294967296", ".", "+", "drain ", "\r"]
-        try await tryInputs(2_000) { maker in
+        try await checkProperty(2_000) { maker in
             let line = maker.mutated(maker.element(lines), changes: 2, pieces: pieces).utf8.filter { $0 != 10 }
-            let read = try OverrideFileContents(OverrideFileContents(otherLines: [line]).bytes(.override), .override)
-            try #require(read.decisions.count + read.otherLines.count == 1)
-            if read.decisions.isEmpty { try #require(read.otherLines == [line]) }
+            let read = try OverrideFileContents(OverrideFileContents(unknownLines: [line]).bytes(.override), .override)
+            try #require(read.overrides.count + read.unknownLines.count == 1)
+            if read.overrides.isEmpty { try #require(read.unknownLines == [line]) }
             try #require(
                 try OverrideFileContents(read.bytes(.override), .override) == read,
                 "\(String(decoding: line, as: UTF8.self))"
@@ -73,7 +73,7 @@ struct OverrideFileContentsTests {
     @Test("any truncation or modification is detected")
     func damage() throws {
         var generator = FuzzInputGenerator(seed: 4)
-        let whole = OverrideFileContents(self.decisions(&generator) + self.decisions(&generator)).bytes(.override)
+        let whole = OverrideFileContents(self.overrides(&generator) + self.overrides(&generator)).bytes(.override)
         for count in whole.indices {
             #expect(throws: OverrideFileContents.ParseError.damaged) { try OverrideFileContents(Array(whole[..<count]), .override) }
             var changed = whole
@@ -83,9 +83,9 @@ struct OverrideFileContentsTests {
     }
 
     @Test("mutated contents are rejected")
-    func damageTrials() async throws {
-        try await tryInputs(500) { maker in
-            let whole = OverrideFileContents(self.decisions(&maker)).bytes(.override)
+    func damageFuzz() async throws {
+        try await checkProperty(500) { maker in
+            let whole = OverrideFileContents(self.overrides(&maker)).bytes(.override)
             let changed =
                 maker.chance(20) ? maker.bytes(below: 200) : maker.mutated(whole, pieces: ["\n", "end 1 ", " "])
             guard changed != whole else { return }

@@ -12,28 +12,28 @@ struct FullDiskTests {
 
     @Test("an unsaved override is logged and applies, the old file survives, and the next save works")
     func recover() async throws {
-        let folder = try TestStateDirectory()
-        let node = try TestNode("one", stateDirectory: folder.path)
+        let directory = try TestStateDirectory()
+        let node = try TestNode("one", stateDirectory: directory.path)
         try await node.start()
         try await withNodes([node]) {
-            #expect(await node.service.decide(self.weight, value: 1))
-            #expect(await node.service.whenKept(.override) == nil)
-            let path = "\(folder.path)/overrides-one.txt"
-            let old = try FileContents(path: path, sizeMax: 10_000).bytes
+            #expect(await node.service.setOverride(self.weight, value: 1))
+            #expect(await node.service.waitUntilSaved(.override) == nil)
+            let path = "\(directory.path)/overrides-one.txt"
+            let old = try FileContents(path: path, maxSize: 10_000).bytes
             // Make writes to the temporary file fail with ENOSPC.
             try #require(symlink("/dev/full", path + ".new") == 0)
-            #expect(await node.service.decide(self.weight, value: 2))
+            #expect(await node.service.setOverride(self.weight, value: 2))
             try await node.log.until("cannot save overrides", "write: No space left on device")
-            #expect(await node.service.whenKept(.override) == "\(path): write: No space left on device")
-            #expect(try FileContents(path: path, sizeMax: 10_000).bytes == old)
-            try await node.untilDecided(self.weight, 2)
+            #expect(await node.service.waitUntilSaved(.override) == "\(path): write: No space left on device")
+            #expect(try FileContents(path: path, maxSize: 10_000).bytes == old)
+            try await node.untilOverridden(self.weight, 2)
             // There is room again.
-            #expect(await node.service.decide(self.weight, value: 3))
-            #expect(await node.service.whenKept(.override) == nil)
+            #expect(await node.service.setOverride(self.weight, value: 3))
+            #expect(await node.service.waitUntilSaved(.override) == nil)
         }
-        #expect(folder.names == ["overrides-one.txt"])
-        let after = try TestNode("one", epoch: 2_000, stateDirectory: folder.path)
+        #expect(directory.names == ["overrides-one.txt"])
+        let after = try TestNode("one", epoch: 2_000, stateDirectory: directory.path)
         try await after.start()
-        try await withNodes([after]) { try await after.untilDecided(self.weight, 3) }
+        try await withNodes([after]) { try await after.untilOverridden(self.weight, 3) }
     }
 }

@@ -8,13 +8,13 @@ import Testing
 struct ReleasedOverrideTests {
     @Test("saved overrides keep their meaning and are rewritten compatibly", arguments: Release.allCases)
     func reading(release: Release) throws {
-        let (folder, file) = (try TestStateDirectory(), "overrides-Lone_node.1.txt")
+        let (directory, file) = (try TestStateDirectory(), "overrides-Lone_node.1.txt")
         let text = try release.text(of: "kept/\(file)")
-        try folder.write(file, text)
-        let found = OverrideFile(.override, in: folder.path, nodeName: "Lone_node.1").read(isHeir: false)
-        #expect(found.own == .read && found.text.otherLines == [])
-        let lines = ValueSnapshot.lines(of: found.text.decisions, at: "decisions")
+        try directory.write(file, text)
+        let found = OverrideFile(.override, in: directory.path, nodeName: "Lone_node.1").read(adoptsOthers: false)
+        #expect(found.status == .read && found.contents.unknownLines == [])
+        let lines = ValueSnapshot.lines(of: found.contents.overrides, at: "decisions")
         #expect(try release.missing(in: "kept/decisions.txt", from: lines) == [])
-        #expect(String(decoding: found.text.bytes(.override), as: UTF8.self) == text)
+        #expect(String(decoding: found.contents.bytes(.override), as: UTF8.self) == text)
     }
 }

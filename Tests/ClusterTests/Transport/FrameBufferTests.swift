@@ -15,7 +15,7 @@ struct FrameBufferTests {
     func pieces(size: Int) {
         let frame = (0..<50).map { UInt8($0) }
         let bytes = Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
-        var buffer = FrameBuffer(sizeMax: 50, beginningSize: 10)
+        var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
         var events: [FrameBuffer.Progress] = []
         for start in stride(from: 0, to: bytes.count, by: size) {
             buffer.append(ByteBuffer(bytes: bytes[start..<min(start + size, bytes.count)]))
@@ -26,13 +26,13 @@ struct FrameBufferTests {
                 if case .complete = event { break }
             }
         }
-        #expect(events == [.begun(Array(frame[..<10])), .complete(frame)])
+        #expect(events == [.header(Array(frame[..<10])), .complete(frame)])
     }
 
     @Test("a frame shorter than the header size is returned whole as the header")
     func short() {
-        var buffer = FrameBuffer(sizeMax: 50, beginningSize: 10)
-        #expect(self.progress(&buffer, [0, 0, 0, 2, 7, 8]) == .begun([7, 8]))
+        var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
+        #expect(self.progress(&buffer, [0, 0, 0, 2, 7, 8]) == .header([7, 8]))
         #expect(buffer.next() == .complete([7, 8]))
     }
 
@@ -41,29 +41,29 @@ struct FrameBufferTests {
         for (length, isTaken) in [([0, 0, 0, 50], true), ([0, 0, 0, 51], false), ([255, 255, 255, 255], false)]
             as [([UInt8], Bool)]
         {
-            var buffer = FrameBuffer(sizeMax: 50, beginningSize: 10)
+            var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
             #expect(self.progress(&buffer, Array(length[..<3])) == .incomplete)
             #expect(self.progress(&buffer, [length[3]]) == (isTaken ? .incomplete : .oversized))
         }
-        var buffer = FrameBuffer(sizeMax: 50, beginningSize: 10)
+        var buffer = FrameBuffer(sizeMax: 50, headerSize: 10)
         #expect(self.progress(&buffer, [0, 0, 0, 0]) == .oversized)
     }
 
     @Test("any input yields a frame as soon as it is complete, or is rejected by its length")
-    func frameTrials() async throws {
-        try await tryInputs(2_000) { maker in
+    func frameFuzz() async throws {
+        try await checkProperty(2_000) { maker in
             let (sizeMax, beginningSize) = (1 + maker.below(80), 1 + maker.below(40))
             let frame = maker.bytes(below: 100)
             var bytes = Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
             if maker.chance(20) { bytes[maker.below(4)] = UInt8(maker.below(256)) }
             let length = bytes[..<4].reduce(0) { $0 << 8 | Int($1) }
-            var buffer = FrameBuffer(sizeMax: sizeMax, beginningSize: beginningSize)
+            var buffer = FrameBuffer(sizeMax: sizeMax, headerSize: beginningSize)
             var (count, events) = (0, [FrameBuffer.Progress]())
-            for piece in maker.pieces(of: bytes) {
+            for piece in maker.randomChunks(of: bytes) {
                 buffer.append(ByteBuffer(bytes: piece))
                 count += piece.count
                 var event = buffer.next()
-                while case .begun = event {
+                while case .header = event {
                     events.append(event)
                     event = buffer.next()
                 }
@@ -79,9 +79,9 @@ struct FrameBufferTests {
             if length == 0 || length > sizeMax {
                 try #require(events == [.oversized])
             } else if content.count == length {
-                try #require(events == [.begun(beginning), .complete(content)])
+                try #require(events == [.header(beginning), .complete(content)])
             } else {
-                try #require(events == (beginning.count == min(beginningSize, length) ? [.begun(beginning)] : []))
+                try #require(events == (beginning.count == min(beginningSize, length) ? [.header(beginning)] : []))
             }
         }
     }

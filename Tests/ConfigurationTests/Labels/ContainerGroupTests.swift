@@ -7,7 +7,7 @@ import Testing
     private static let host = ["apus.route.match.host": "shop.test"]
 
     /// A container outside any Compose project.
-    private func lone(_ name: String, _ labels: [String: String], created: Int = 1) -> Container {
+    private func standalone(_ name: String, _ labels: [String: String], created: Int = 1) -> Container {
         Container(
             name: name,
             labels: labels,
@@ -20,8 +20,8 @@ import Testing
 
     private func backends(_ containers: Container...) throws -> [String] {
         let reader = LabelReader(listeners: ["web"], checkRegex: { _ in nil })
-        return reader.parts(of: containers).parts.map { part in
-            let addresses = part.tree.short.matches(of: #/address: ([0-9.:]+)/#).map { String($0.output.1) }
+        return reader.fragments(of: containers).parts.map { part in
+            let addresses = part.tree.flowStyle.matches(of: #/address: ([0-9.:]+)/#).map { String($0.output.1) }
             return "\(part.origin): \(addresses.joined(separator: " "))"
         }
     }
@@ -31,29 +31,29 @@ import Testing
         let sample = try LabelResult(.web(2, new), .web(1, Self.host))
         let backends = "{name: shop-web-1, address: 172.18.0.1:8000}, {name: shop-web-2, address: 172.18.0.2:8000}"
         #expect(
-            sample.parts == [
+            sample.fragments == [
                 "service web of shop: {pools: {web: {backends: [\(backends)]}}, "
                     + "listeners: {web: {routes: [{match: {host: new.test}, pool: web}]}}}"
             ]
         )
     }
 
-    @Test func soAreThoseWithTheSameRoutes() throws {
+    @Test func containersWithTheSameRoutesShareAPool() throws {
         let rule = ["traefik.http.routers.shop.rule": "Host(`shop.test`)"]
         let other = ["traefik.http.routers.shop.rule": "Host(`other.test`)"]
         #expect(
-            try backends(lone("blue", rule), lone("green", rule, created: 2), lone("other", other, created: 3)) == [
+            try backends(standalone("blue", rule), standalone("green", rule, created: 2), standalone("other", other, created: 3)) == [
                 "container blue: 172.19.0.1:80 172.19.0.2:80", "container other: 172.19.0.3:80",
             ]
         )
         #expect(
-            try backends(lone("a", Self.host), lone("b", Self.host, created: 2)) == [
+            try backends(standalone("a", Self.host), standalone("b", Self.host, created: 2)) == [
                 "container a: 172.19.0.1:80 172.19.0.2:80"
             ]
         )
     }
 
-    @Test func aCopyWithoutWhatRestrictsAccessOpensNothing() throws {
+    @Test func anUnprotectedReplicaDoesNotRemoveAccessControl() throws {
         let rule = ["traefik.http.routers.shop.rule": "Host(`shop.test`)"]
         let users = "traefik.http.middlewares.auth.basicauth.users"
         let guarded = rule.merging(["traefik.http.routers.shop.middlewares": "auth", users: "a:hash"]) { $1 }
@@ -61,21 +61,21 @@ import Testing
             (guarded, rule), (guarded, guarded.merging([users: "b:hash"]) { $1 }),
             (Self.host.merging(["apus.listener": "web"]) { $1 }, Self.host),
         ] {
-            let found = try backends(lone("old", old), lone("new", new, created: 2))
+            let found = try backends(standalone("old", old), standalone("new", new, created: 2))
             #expect(found == ["container old: 172.19.0.1:80", "container new: 172.19.0.2:80"])
         }
     }
 
-    @Test func aCommandInAServicesContainerServesNobody() throws {
+    @Test func oneOffContainersAreIgnored() throws {
         let command = Self.host.merging(["com.docker.compose.oneoff": "True"]) { first, _ in first }
-        #expect(try LabelResult(.web(1, command)).parts == [])
+        #expect(try LabelResult(.web(1, command)).fragments == [])
     }
 
-    @Test func whileNoneIsReadyItsRequestsGoNowhereElse() throws {
+    @Test func routesRespond503WhileNoContainerIsReady() throws {
         let sample = try LabelResult(.web(1, Self.host, isReady: false))
         let route = "{match: {host: shop.test}, respond: {status: 503}}"
-        #expect(sample.parts == ["service web of shop: {listeners: {web: {routes: [\(route)]}}}"])
-        #expect(sample.faults == [])
+        #expect(sample.fragments == ["service web of shop: {listeners: {web: {routes: [\(route)]}}}"])
+        #expect(sample.diagnostics == [])
         #expect(
             try backends(.web(1, Self.host, isReady: false), .web(2, Self.host)) == [
                 "service web of shop: 172.18.0.2:8000"
@@ -94,7 +94,7 @@ import Testing
     @Test(arguments: [
         (nil, "172.21.0.9"), ("apus.network", "172.22.0.9"), ("traefik.docker.network", "172.22.0.9"),
     ])
-    func ofSeveralNetworksTheSharedOneCountsOrThatOfALabel(label: String?, address: String) throws {
+    func theLabelledOrSharedNetworkIsUsed(label: String?, address: String) throws {
         for name in ["late", "shop_late"] {
             let labels = label.map { [$0: name] } ?? [:]
             let container = Container.web(1, Self.host.merging(labels) { first, _ in first }, networks: Self.networks)
@@ -102,10 +102,10 @@ import Testing
         }
     }
 
-    @Test func aContainerThatCannotBeReachedIsNamed() throws {
+    @Test func anUnreachableContainerIsReported() throws {
         let apart = try LabelResult(.web(1, Self.host, networks: [Self.networks[0]]))
         #expect(
-            apart.faults == [
+            apart.diagnostics == [
                 "container shop-web-1: error: is in networks that this node is not in (shop_back); "
                     + "attach the container and Apus to the same network"
             ]
@@ -113,7 +113,7 @@ import Testing
         let label = Self.host.merging(["apus.network": "front"]) { first, _ in first }
         let wrong = try LabelResult(.web(1, label, networks: [Self.networks[0]]))
         #expect(
-            wrong.faults == [
+            wrong.diagnostics == [
                 "container shop-web-1: error: apus.network: "
                     + "names no network of the container; its networks are shop_back"
             ]
@@ -122,24 +122,24 @@ import Testing
 
     // MARK: Ports
 
-    @Test func aPortIsListedOnceOrSaidByALabel() throws {
+    @Test func thePortIsExposedOrSetByALabel() throws {
         let several = try LabelResult(.web(1, Self.host, ports: [80, 443]))
-        #expect(several.part.contains("172.18.0.1:80}"))
+        #expect(several.fragment.contains("172.18.0.1:80}"))
         #expect(
-            several.faults == [
+            several.diagnostics == [
                 "container shop-web-1: warning: apus.pool.port: "
                     + "is missing: using the first of the ports 80, 443; add this label to choose one"
             ]
         )
         let none = try LabelResult(.web(1, Self.host, ports: []))
-        #expect(none.part.contains("respond: {status: 503}"))
+        #expect(none.fragment.contains("respond: {status: 503}"))
         #expect(
-            none.faults == [
+            none.diagnostics == [
                 "container shop-web-1: error: apus.pool.port: "
                     + "is missing: the container exposes no port; add this label with its port"
             ]
         )
         let said = try LabelResult(.web(1, Self.host.merging(["apus.pool.port": "443"]) { $1 }, ports: [80, 443]))
-        #expect(said.part.contains("172.18.0.1:443}") && said.faults == [])
+        #expect(said.fragment.contains("172.18.0.1:443}") && said.diagnostics == [])
     }
 }

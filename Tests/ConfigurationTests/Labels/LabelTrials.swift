@@ -31,17 +31,17 @@ import Testing
     /// A container's routes, which must merge into the configuration without errors.
     private func routes(_ labels: [String: String]) throws -> [Route] {
         let reader = LabelReader(listeners: ["web"], checkRegex: { $0.contains("(((") ? "bad" : nil })
-        let (parts, _) = reader.parts(of: [.web(labels), .web(2, labels)])
+        let (parts, _) = reader.fragments(of: [.web(labels), .web(2, labels)])
         var merger = FragmentMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let (whole, faults) = merger.join(FragmentTable(parts), to: file) { _ in nil }
-        try #require(faults.filter { !$0.isWarning } == [], "\(labels)")
+        let (whole, diagnostics) = merger.merge(FragmentTable(parts), to: file) { _ in nil }
+        try #require(diagnostics.filter { !$0.isWarning } == [], "\(labels)")
         return whole.listeners[0].allRoutes
     }
 
-    @Test func partsCanBeUsedWhateverLabelsSay() async throws {
+    @Test func anyLabelsProduceUsableFragments() async throws {
         for known in [Self.own, Self.traefik] {
-            try await tryInputs(400) { maker in
+            try await checkProperty(400) { maker in
                 var labels: [String: String] = [:]
                 for (label, value) in known.sorted(by: { $0.key < $1.key }) where maker.chance(60) {
                     let name = maker.chance(15) ? maker.mutated(label, changes: 2, pieces: Self.pieces) : label
@@ -52,8 +52,8 @@ import Testing
         }
     }
 
-    @Test func aSlipOpensNothing() async throws {
-        try await tryInputs(400) { maker in
+    @Test func aTypoFailsClosed() async throws {
+        try await checkProperty(400) { maker in
             var labels = ["apus.route.match.host": "a.test", "apus.route.match.path_prefix": "/a"]
             let guardName = "route.basic_auth.users.a"
             // Keep the prefix intact, since it marks an Apus label.

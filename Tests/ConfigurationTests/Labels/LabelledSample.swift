@@ -5,9 +5,9 @@ import Testing
 /// The result of reading container labels, as strings that are easy to compare.
 struct LabelResult {
     /// Each fragment as `ORIGIN: KEYS`, in YAML flow style.
-    var parts: [String]
+    var fragments: [String]
     /// The message for each ignored label.
-    var faults: [String]
+    var diagnostics: [String]
     /// The routes of the listener `web`, in matching order.
     var routes: [Route]
 
@@ -15,9 +15,9 @@ struct LabelResult {
     init(_ containers: Container...) throws {
         let listeners = ["web", "inside"]
         let reader = LabelReader(listeners: listeners, checkRegex: { $0 == "(" ? "missing )" : nil })
-        let (parts, faults) = reader.parts(of: containers)
-        self.parts = parts.map { "\($0.origin): \($0.tree.short)" }
-        self.faults = faults.map(\.description)
+        let (fragments, diagnostics) = reader.fragments(of: containers)
+        self.fragments = fragments.map { "\($0.origin): \($0.tree.flowStyle)" }
+        self.diagnostics = diagnostics.map(\.description)
         let file = try load(
             """
             listeners: {web: {address: "0.0.0.0:80"}, inside: {address: "127.0.0.1:81"}}
@@ -25,13 +25,13 @@ struct LabelResult {
             """
         )
         var merger = FragmentMerger()
-        let (joined, joinFaults) = merger.join(FragmentTable(parts), to: file, checkRegex: { _ in nil })
+        let (joined, joinFaults) = merger.merge(FragmentTable(fragments), to: file, checkRegex: { _ in nil })
         self.routes = Array(joined.listeners[0].routeGroups.joined())
         #expect(joinFaults.filter { !$0.isWarning } == [])
     }
 
     /// The only fragment.
-    var part: String { parts.count == 1 ? parts[0] : "\(parts.count) parts" }
+    var fragment: String { fragments.count == 1 ? fragments[0] : "\(fragments.count) parts" }
 }
 
 extension Container {
@@ -60,11 +60,11 @@ extension Container {
 
 extension ConfigurationTree {
     /// YAML flow style, without quotes.
-    var short: String {
+    var flowStyle: String {
         switch value {
         case .plain(let text), .quoted(let text), .secret(let text): text
-        case .list(let elements): "[\(elements.map(\.short).joined(separator: ", "))]"
-        case .mapping(let entries): "{\(entries.map { "\($0.key): \($0.tree.short)" }.joined(separator: ", "))}"
+        case .list(let elements): "[\(elements.map(\.flowStyle).joined(separator: ", "))]"
+        case .mapping(let entries): "{\(entries.map { "\($0.key): \($0.tree.flowStyle)" }.joined(separator: ", "))}"
         case .invalid: "?"
         }
     }

@@ -9,10 +9,10 @@ import Testing
         var all = ["traefik.enable": "true", "traefik.http.routers.shop.rule": rule]
         for (label, value) in labels { all["traefik.http.\(label)"] = value }
         let sample = try LabelResult(.web(all))
-        let routes = sample.part.wholeMatch(of: #/.*?listeners: \{web: \{routes: \[(.*)\]\}\}\}/#).map {
+        let routes = sample.fragment.wholeMatch(of: #/.*?listeners: \{web: \{routes: \[(.*)\]\}\}\}/#).map {
             String($0.output.1)
         }
-        return (routes ?? sample.part, sample.faults)
+        return (routes ?? sample.fragment, sample.diagnostics)
     }
 
     /// The only route and the errors for a router with one middleware.
@@ -68,10 +68,10 @@ import Testing
         ("HostSNI(`*`)", "has the unknown matcher \"HostSNI\""),
         (String(repeating: "(", count: 40), "is nested too deeply"),
     ])
-    func aRuleThatCannotBeReadIsNamed(rule: String, fault: String) throws {
+    func anInvalidRuleIsReported(rule: String, message: String) throws {
         let found = try routes(rule)
         #expect(found.routes == "0 parts")
-        #expect(found.faults == ["container shop-web-1: error: traefik.http.routers.shop.rule: \(fault)"])
+        #expect(found.faults == ["container shop-web-1: error: traefik.http.routers.shop.rule: \(message)"])
     }
 
     @Test func priorityDecidesWhichRouterComesFirst() throws {
@@ -79,7 +79,7 @@ import Testing
             "traefik.http.routers.a.rule": "Host(`a.test`)", "traefik.http.routers.b.rule": "Host(`bb.test`)",
             "traefik.http.routers.c.rule": "Host(`c.test`)", "traefik.http.routers.c.priority": "100",
         ]
-        let hosts = try LabelResult(.web(labels)).part.matches(of: #/host: (\w+)/#).map { String($0.output.1) }
+        let hosts = try LabelResult(.web(labels)).fragment.matches(of: #/host: (\w+)/#).map { String($0.output.1) }
         #expect(hosts == ["c", "bb", "a"])
     }
 
@@ -109,8 +109,8 @@ import Testing
     // MARK: Services and entry points
 
     @Test(arguments: [["routers.shop.entrypoints": "web"], [:]])
-    func aRouterForPlainRequestsOpensNothingToThoseWithTLS(entrance: [String: String]) throws {
-        let labels = entrance.merging([
+    func aPlaintextRouterDoesNotBypassTheTLSRouter(entryPoint: [String: String]) throws {
+        let labels = entryPoint.merging([
             "routers.x-tls.rule": "Host(`a.test`)", "routers.x-tls.tls": "true", "routers.x-tls.middlewares": "auth",
             "middlewares.auth.basicauth.users": "a:hash",
         ]) { $1 }
@@ -123,7 +123,7 @@ import Testing
         #expect(found.faults == [])
     }
 
-    @Test func aRouterWithTheServiceThatServesNothingOnlyRedirects() throws {
+    @Test func aNoopRouterOnlyRedirects() throws {
         let found = try routes(
             "Host(`a.test`)",
             [
@@ -135,7 +135,7 @@ import Testing
         #expect(found.faults == [])
     }
 
-    @Test func aRouterWithoutItsServiceLeavesItsRequestsToNoOther() throws {
+    @Test func aRouterWithAMissingServiceDoesNotFallThrough() throws {
         let found = try routes(
             "Host(`a.test`) && PathPrefix(`/in`)",
             ["routers.shop.service": "none", "routers.all.rule": "Host(`a.test`)"]
@@ -148,7 +148,7 @@ import Testing
         #expect(found.faults.count == 1 && found.faults[0].contains("error: traefik.http.routers.shop.service: "))
     }
 
-    @Test func aServiceSaysThePortAndHowItIsBalanced() throws {
+    @Test func aServiceSetsPortAndPoolOptions() throws {
         let sample = try LabelResult(
             .web([
                 "traefik.http.routers.shop.rule": "Host(`a.test`)", "traefik.http.routers.shop.tls.certresolver": "le",
@@ -163,15 +163,15 @@ import Testing
             "{health_check: {path: /up, timeout: 3s}, sticky: {cookie: {}}, "
             + "backends: [{name: shop-web-1, address: 172.18.0.1:9000}]}"
         #expect(
-            sample.parts == [
+            sample.fragments == [
                 "service web of shop: {pools: {web: \(pool)}, "
                     + "listeners: {web: {routes: [{match: {host: a.test}, pool: web}]}}}"
             ]
         )
-        #expect(sample.faults == [])
+        #expect(sample.diagnostics == [])
     }
 
-    @Test func severalServicesArePoolsOfTheirOwn() throws {
+    @Test func eachServiceBecomesAPool() throws {
         let labels = [
             "routers.shop.service": "shop", "routers.admin.rule": "Host(`admin.test`)",
             "routers.admin.service": "admin",
@@ -183,7 +183,7 @@ import Testing
         )
     }
 
-    @Test func anEntryPointForFewerClientsIsNotReplacedByAnotherListener() throws {
+    @Test func anUnknownEntryPointHasNoFallback() throws {
         #expect(try routes("Host(`a.test`)", ["routers.shop.entrypoints": "office"]).routes == "0 parts")
         let inside = try routes("Host(`a.test`)", ["routers.shop.entrypoints": "inside"])
         #expect(inside.routes.contains("listeners: {inside: {"))
@@ -221,15 +221,15 @@ import Testing
         #expect(found.routes == "{\(keys), match: {host: shop.test}, pool: web}")
     }
 
-    @Test func networksSayWhoGetsIn() throws {
-        let refusal = "{match: {host: shop.test}, respond: {status: 403}}"
+    @Test func ipAllowListRestrictsClients() throws {
+        let rejection = "{match: {host: shop.test}, respond: {status: 403}}"
         let found = try route(with: "ipallowlist", ["sourcerange": "10.0.0.0/8, 192.0.2.1"])
         #expect(
-            found.routes == "{match: {host: shop.test, client: [10.0.0.0/8, 192.0.2.1]}, pool: web}, \(refusal)"
+            found.routes == "{match: {host: shop.test, client: [10.0.0.0/8, 192.0.2.1]}, pool: web}, \(rejection)"
         )
         #expect(found.faults == [])
         let wrong = try route(with: "ipwhitelist", ["sourcerange": "office"])
-        #expect(wrong.routes == refusal)
+        #expect(wrong.routes == rejection)
         #expect(wrong.faults.count == 1 && wrong.faults[0].contains("error: traefik.http.middlewares.m.ipwhitelist.s"))
     }
 
@@ -251,7 +251,7 @@ import Testing
         )
     }
 
-    @Test func hostsLoseWWWByTheUsualExpression() throws {
+    @Test func theCommonRedirectRegexStripsWWW() throws {
         let found = try routes(
             "Host(`shop.test`) || Host(`www.shop.test`)",
             [
@@ -278,7 +278,7 @@ import Testing
         #expect(try routes("Host(`a.test`)", strip).routes == "\(stripped("/api", to: "/")), \(rest)")
     }
 
-    @Test func aServiceOfAnotherProjectSaysWhoGetsIn() throws {
+    @Test func forwardAuthMayUseAnotherProject() throws {
         let address = "http://authelia:9091/api/authz/forward-auth"
         let authelia = Container(
             name: "authelia",
@@ -292,13 +292,13 @@ import Testing
             "traefik.http.routers.shop.rule": "Host(`a.test`)", "traefik.http.routers.shop.middlewares": "auth@docker",
         ]
         let sample = try LabelResult(.web(labels), authelia)
-        #expect(sample.faults == [])
-        #expect(sample.part.contains("web-authelia-9091: {backends: [{name: authelia, address: 172.19.0.5:9091}]}"))
-        #expect(sample.part.contains("forward_auth: {pool: web-authelia-9091, path: /api/authz/forward-auth}"))
+        #expect(sample.diagnostics == [])
+        #expect(sample.fragment.contains("web-authelia-9091: {backends: [{name: authelia, address: 172.19.0.5:9091}]}"))
+        #expect(sample.fragment.contains("forward_auth: {pool: web-authelia-9091, path: /api/authz/forward-auth}"))
         // The route is blocked while the auth service is missing.
         let alone = try LabelResult(.web(labels))
-        #expect(alone.part.hasSuffix("routes: [{match: {host: a.test}, respond: {status: 503}}]}}}"))
-        #expect(alone.faults.count == 1 && alone.faults[0].contains("error: traefik.http.routers.shop.middlewares: "))
+        #expect(alone.fragment.hasSuffix("routes: [{match: {host: a.test}, respond: {status: 503}}]}}}"))
+        #expect(alone.diagnostics.count == 1 && alone.diagnostics[0].contains("error: traefik.http.routers.shop.middlewares: "))
     }
 
     @Test func aContainersOwnMiddlewareComesBeforeAnothersOfThatName() throws {
@@ -310,7 +310,7 @@ import Testing
             ]
         }
         let wiki = Container(name: "wiki", labels: labels("wiki"), networks: [], ports: [], isReady: false, created: 0)
-        #expect(try LabelResult(.web(labels("shop")), wiki).parts.contains { $0.contains("users: {shop: hash}") })
+        #expect(try LabelResult(.web(labels("shop")), wiki).fragments.contains { $0.contains("users: {shop: hash}") })
     }
 
     @Test(arguments: [
@@ -318,7 +318,7 @@ import Testing
         ("basicauth", "usersfile", "/etc/users"), ("forwardauth", "address", "https://login.test/auth"),
         ("headers", "allowedhosts", "a.test"), ("inflightreq", "amount", "5"), ("basicauth", "users", "alice"),
     ])
-    func whatMayKeepSomebodyOutAndHasNoCounterpartKeepsAllOut(kind: String, option: String, value: String) throws {
+    func unsupportedAccessControlFailsClosed(kind: String, option: String, value: String) throws {
         let found = try route(with: kind, [option: value])
         #expect(found.routes == "{match: {host: shop.test}, respond: {status: 503}}")
         #expect(
@@ -326,7 +326,7 @@ import Testing
         )
     }
 
-    @Test func whatKeepsNobodyOutIsLeftOutByItself() throws {
+    @Test func otherUnsupportedMiddlewaresAreIgnored() throws {
         let found = try route(with: "retry", ["attempts": "3"])
         #expect(found.routes == "{match: {host: shop.test}, pool: web}")
         #expect(
@@ -335,7 +335,7 @@ import Testing
         )
     }
 
-    @Test func textStaysText() throws {
+    @Test func variablesAreNotExpanded() throws {
         let env = try route(with: "headers", ["customrequestheaders.x-a": "${env:HOME} ${file:/etc/hostname}"])
         #expect(env.routes.contains("x-a: ${env:HOME} ${file:/etc/hostname}"))
         let value = try route(with: "headers", ["customrequestheaders.x-a": "${client_ip}"])
@@ -343,10 +343,10 @@ import Testing
         #expect(value.faults.count == 1)
     }
 
-    @Test func apussOwnLabelsCountInPlaceOfTheOthers() throws {
+    @Test func apusLabelsReplaceTraefikLabels() throws {
         let sample = try LabelResult(
             .web(["traefik.http.routers.shop.rule": "Host(`a.test`)", "apus.route.match.host": "b.test"])
         )
-        #expect(sample.part.contains("match: {host: b.test}") && !sample.part.contains("a.test"))
+        #expect(sample.fragment.contains("match: {host: b.test}") && !sample.fragment.contains("a.test"))
     }
 }

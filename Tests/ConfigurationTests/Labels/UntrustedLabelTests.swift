@@ -27,9 +27,9 @@ import Testing
     )
     func aRegexNeitherTrapsNorHangs(regex: String, isMatch: Bool?) throws {
         let path = "/" + String(repeating: "a", count: 60) + "!"
-        #expect(Pattern(kind: .expression, text: regex).matches(path) == isMatch)
+        #expect(Pattern(kind: .regexSearch, text: regex).matches(path) == isMatch)
         let sample = try sample("Path(`\(path)`) && PathRegexp(`\(regex)`)")
-        #expect(sample.part.contains("{path: \(path)}") == (isMatch == true))
+        #expect(sample.fragment.contains("{path: \(path)}") == (isMatch == true))
     }
 
     @Test func aMetacharacterIsEscapedBeforeACombiningMark() {
@@ -40,24 +40,24 @@ import Testing
     @Test func aChainThatIncludesItselfClosesItsRoute() throws {
         let members = Array(repeating: "all", count: 30).joined(separator: ",")
         let sample = try sample(traefik: ["routers.a.middlewares": "all", "middlewares.all.chain.middlewares": members])
-        #expect(sample.part.hasSuffix(Self.closed))
-        #expect(sample.faults.count == 1 && sample.faults[0].contains("more than 64 middlewares"))
+        #expect(sample.fragment.hasSuffix(Self.closed))
+        #expect(sample.diagnostics.count == 1 && sample.diagnostics[0].contains("more than 64 middlewares"))
     }
 
     @Test func rulesThatExpandExponentiallyAreRejected() throws {
         func rule(_ count: Int) -> String { (0..<count).map { "!Header(`x\($0)`, `1`)" }.joined(separator: " && ") }
         let one = try sample(rule(60))
-        #expect(one.parts == [] && one.faults.contains { $0.contains("simplify it,") })
+        #expect(one.fragments == [] && one.diagnostics.contains { $0.contains("simplify it,") })
         let two = try sample(rule(9), traefik: ["routers.b.rule": rule(9)])
-        #expect(two.parts == [] && two.faults.contains { $0.contains("more than 1000 routes") })
+        #expect(two.fragments == [] && two.diagnostics.contains { $0.contains("more than 1000 routes") })
     }
 
     @Test func aLabelCannotSetTheBackendAddress() throws {
         let sample = try LabelResult(
             .web(["apus.route.match.host": "a.test", "apus.backend.address": "127.0.0.1:9901"])
         )
-        #expect(sample.part.contains("address: 172.18.0.1:8000") && !sample.part.contains("9901"))
-        #expect(sample.faults.count == 1 && sample.faults[0].contains("apus.backend.address"))
+        #expect(sample.fragment.contains("address: 172.18.0.1:8000") && !sample.fragment.contains("9901"))
+        #expect(sample.diagnostics.count == 1 && sample.diagnostics[0].contains("apus.backend.address"))
     }
 
     private static let password = ["routers.a.middlewares": "m", "middlewares.m.basicauth.users": "ann:hash"]
@@ -65,20 +65,20 @@ import Testing
     @Test(arguments: [["apus.route.rate_limit.requests": "100"], ["apus.route.match.host": "a.test"]])
     func anApusLabelDoesNotRemoveTraefiksPassword(labels: [String: String]) throws {
         let sample = try sample(traefik: Self.password, apus: labels)
-        #expect(sample.part.hasSuffix(Self.closed), "\(sample.part)")
-        #expect(sample.faults.count == 1 && sample.faults[0].contains("replaces the container's Traefik labels"))
+        #expect(sample.fragment.hasSuffix(Self.closed), "\(sample.fragment)")
+        #expect(sample.diagnostics.count == 1 && sample.diagnostics[0].contains("replaces the container's Traefik labels"))
     }
 
     @Test func aCompleteApusRouteReplacesTraefiksRouter() throws {
         let labels = ["apus.route.match.host": "a.test", "apus.route.basic_auth.users.bob": "hash"]
         let sample = try sample(traefik: Self.password, apus: labels)
-        #expect(sample.faults == [] && sample.part.contains("users: {bob: hash}"))
+        #expect(sample.diagnostics == [] && sample.fragment.contains("users: {bob: hash}"))
     }
 
     @Test func twoAuthenticationMiddlewaresCloseTheRoute() throws {
         let second = ["routers.a.middlewares": "m,n", "middlewares.n.basicauth.users": "bob:hash"]
-        #expect(try sample(traefik: Self.password.merging(second) { $1 }).part.hasSuffix(Self.closed))
-        #expect(try sample(traefik: Self.password.merging(["routers.a.middlewares": "m,m"]) { $1 }).faults == [])
+        #expect(try sample(traefik: Self.password.merging(second) { $1 }).fragment.hasSuffix(Self.closed))
+        #expect(try sample(traefik: Self.password.merging(["routers.a.middlewares": "m,m"]) { $1 }).diagnostics == [])
     }
 
     @Test(arguments: [true, false])

@@ -79,58 +79,58 @@ import Testing
     private static let now = 1_800_000_000
     private static let both = [root, clients].map(bytes)
 
-    @Test func a_certificate_on_a_list_is_refused_and_so_is_one_without_a_list() throws {
+    @Test func revoked_and_uncovered_certificates_are_rejected() throws {
         let lists = try CRLStore(Self.file(Self.rootList, Self.clientsList), of: Self.both)
-        #expect(lists.permit(Self.bytes(Self.good), now: Self.now))
-        #expect(!lists.permit(Self.bytes(Self.bad), now: Self.now))
-        #expect(!lists.permit([1, 2, 3], now: Self.now))
+        #expect(lists.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(!lists.accepts(Self.bytes(Self.bad), now: Self.now))
+        #expect(!lists.accepts([1, 2, 3], now: Self.now))
         let ofRoot = try CRLStore(Self.file(Self.rootList), of: Self.both)
-        #expect(!ofRoot.permit(Self.bytes(Self.good), now: Self.now))
-        #expect(ofRoot.authorities.map { $0.end == nil } == [false, true])
+        #expect(!ofRoot.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(ofRoot.caStatuses.map { $0.nextUpdate == nil } == [false, true])
     }
 
-    @Test func an_authority_without_any_list_says_nothing_of_those_that_it_has_certified() throws {
+    @Test func a_parent_CA_without_a_CRL_is_skipped() throws {
         let lists = try CRLStore(Self.file(Self.clientsList), of: Self.both)
-        #expect(lists.permit(Self.bytes(Self.good), now: Self.now))
-        #expect(!lists.permit(Self.bytes(Self.bad), now: Self.now))
+        #expect(lists.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(!lists.accepts(Self.bytes(Self.bad), now: Self.now))
         // Certificates presented directly under the root are still rejected.
-        #expect(!lists.permit(Self.bytes(Self.clients), now: Self.now))
-        #expect(lists.authorities.map(\.isUnasked) == [true, false])
-        #expect(lists.authorities.map { $0.end == nil } == [true, false])
+        #expect(!lists.accepts(Self.bytes(Self.clients), now: Self.now))
+        #expect(lists.caStatuses.map(\.isUnchecked) == [true, false])
+        #expect(lists.caStatuses.map { $0.nextUpdate == nil } == [true, false])
         // A root that is not configured is not checked.
         let alone = try CRLStore(Self.bytes(Self.clientsList), of: [Self.bytes(Self.clients)])
-        #expect(alone.permit(Self.bytes(Self.good), now: Self.now))
-        #expect(!alone.permit(Self.bytes(Self.bad), now: Self.now))
+        #expect(alone.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(!alone.accepts(Self.bytes(Self.bad), now: Self.now))
     }
 
-    @Test func a_revoked_authority_takes_its_clients_with_it() throws {
+    @Test func revoking_a_CA_rejects_its_clients() throws {
         let lists = try CRLStore(Self.file(Self.rootListOfClients, Self.clientsList), of: Self.both)
-        #expect(!lists.permit(Self.bytes(Self.good), now: Self.now))
+        #expect(!lists.accepts(Self.bytes(Self.good), now: Self.now))
     }
 
-    @Test func a_list_is_good_until_the_next_is_due() throws {
+    @Test func a_CRL_expires_at_next_update() throws {
         let lists = try CRLStore(Self.file(Self.rootList, Self.oldList), of: Self.both)
         let end = 1_609_459_200
-        #expect(lists.authorities.map(\.name) == ["CN=Root", "CN=Clients"] && lists.authorities.last?.end == end)
-        #expect(lists.permit(Self.bytes(Self.good), now: end) && !lists.permit(Self.bytes(Self.good), now: end + 1))
+        #expect(lists.caStatuses.map(\.name) == ["CN=Root", "CN=Clients"] && lists.caStatuses.last?.nextUpdate == end)
+        #expect(lists.accepts(Self.bytes(Self.good), now: end) && !lists.accepts(Self.bytes(Self.good), now: end + 1))
         // All of a CA's CRLs apply.
         let three = try CRLStore(Self.file(Self.rootList, Self.clientsList, Self.oldList), of: Self.both)
-        #expect(three.permit(Self.bytes(Self.good), now: Self.now))
-        #expect(!three.permit(Self.bytes(Self.bad), now: Self.now))
+        #expect(three.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(!three.accepts(Self.bytes(Self.bad), now: Self.now))
         #expect(three.digest != lists.digest)
     }
 
-    @Test func a_list_that_no_authority_has_signed_is_no_good() {
-        func fault(_ file: [UInt8], of authorities: [[UInt8]] = Self.both) -> CRLStore.LoadError? {
-            do throws(CRLStore.Fault) {
+    @Test func a_CRL_from_an_unknown_signer_is_rejected() {
+        func loadError(_ file: [UInt8], of authorities: [[UInt8]] = Self.both) -> CRLStore.LoadError? {
+            do throws(CRLStore.LoadError) {
                 _ = try CRLStore(file, of: authorities)
                 return nil
             } catch { return error }
         }
-        #expect(fault(Self.file(Self.forgedList)) == .stranger("CN=Clients"))
-        #expect(fault(Self.file(Self.clientsList), of: [Self.bytes(Self.root)]) == .stranger("CN=Clients"))
+        #expect(loadError(Self.file(Self.forgedList)) == .unknownIssuer("CN=Clients"))
+        #expect(loadError(Self.file(Self.clientsList), of: [Self.bytes(Self.root)]) == .unknownIssuer("CN=Clients"))
         for nothing in [[], Array("none".utf8), Self.bytes(Self.root), Self.file("AAAA")] {
-            #expect(fault(nothing) == .noList)
+            #expect(loadError(nothing) == .invalidCRL)
         }
     }
 }

@@ -11,12 +11,12 @@ struct SyntheticCA {
     let name: [UInt8]
     let key: SigningKey
     /// The key identifier; empty to omit it.
-    private let keyName: [UInt8]
+    private let keyID: [UInt8]
 
-    init(_ name: String, keyName: [UInt8] = []) throws {
+    init(_ name: String, keyID: [UInt8] = []) throws {
         self.name = Self.name(name)
-        self.keyName = keyName
-        self.key = try #require(SigningKey.make())
+        self.keyID = keyID
+        self.key = try #require(SigningKey.generate())
     }
 
     /// The CA's self-signed certificate.
@@ -31,8 +31,8 @@ struct SyntheticCA {
 
     /// A client's certificate.
     func client(_ serial: UInt8, _ extensions: [[UInt8]] = []) throws -> [UInt8] {
-        let issuer = Self.named(35, Self.sequence(DERWriter.value(0x80, self.keyName)))
-        let known = self.keyName.isEmpty ? extensions : extensions + [issuer]
+        let issuer = Self.makeExtension(35, Self.sequence(DERWriter.value(0x80, self.keyID)))
+        let known = self.keyID.isEmpty ? extensions : extensions + [issuer]
         return try self.issue(serial, to: Self.name("client"), self.key, known)
     }
 
@@ -80,9 +80,9 @@ struct SyntheticCA {
 
 /// Building blocks of certificates and CRLs.
 extension SyntheticCA {
-    private static func extensions(of authority: SyntheticCA) -> [[UInt8]] {
-        let name = named(14, DERWriter.value(4, authority.keyName))
-        return [named(19, sequence([1, 1, 0xFF]), isCritical: true)] + (authority.keyName.isEmpty ? [] : [name])
+    private static func extensions(of ca: SyntheticCA) -> [[UInt8]] {
+        let name = makeExtension(14, DERWriter.value(4, ca.keyID))
+        return [makeExtension(19, sequence([1, 1, 0xFF]), isCritical: true)] + (ca.keyID.isEmpty ? [] : [name])
     }
 
     /// A CRL entry for a serial number.
@@ -91,19 +91,19 @@ extension SyntheticCA {
     }
 
     /// An extension whose identifier begins with 2.5.29.
-    static func named(_ identifier: UInt8, _ value: [UInt8], isCritical: Bool = false) -> [UInt8] {
+    static func makeExtension(_ identifier: UInt8, _ value: [UInt8], isCritical: Bool = false) -> [UInt8] {
         sequence([6, 3, 0x55, 0x1D, identifier] + (isCritical ? [1, 1, 0xFF] : []) + DERWriter.value(4, value))
     }
 
-    static func reason(_ reason: UInt8) -> [UInt8] { named(21, [10, 1, reason]) }
+    static func reason(_ reason: UInt8) -> [UInt8] { makeExtension(21, [10, 1, reason]) }
 
-    static func number(_ number: UInt8) -> [UInt8] { named(20, [2, 1, number]) }
+    static func number(_ number: UInt8) -> [UInt8] { makeExtension(20, [2, 1, number]) }
 
     /// A delta CRL indicator.
-    static func changes(since number: UInt8) -> [UInt8] { named(27, [2, 1, number], isCritical: true) }
+    static func changes(since number: UInt8) -> [UInt8] { makeExtension(27, [2, 1, number], isCritical: true) }
 
     /// An issuing distribution point extension.
-    static func scope(_ fields: [UInt8]) -> [UInt8] { named(28, sequence(fields), isCritical: true) }
+    static func scope(_ fields: [UInt8]) -> [UInt8] { makeExtension(28, sequence(fields), isCritical: true) }
 
     /// A distribution point name, for certificates and CRLs.
     static func point(_ address: String) -> [UInt8] {

@@ -19,10 +19,10 @@ import Testing
     private static func states(of engine: TestEngine) -> AsyncStream<State> {
         let reader = LabelReader(listeners: ["web"], checkRegex: { _ in nil })
         let watch = ContainerWatch(
-            asking: { path, _, piece in await engine.ask(path, piece) },
+            using: { path, _, piece in await engine.handle(path, piece) },
             reader: reader,
-            quietTime: .milliseconds(1),
-            pause: .milliseconds(1)
+            debounceInterval: .milliseconds(1),
+            retryDelay: .milliseconds(1)
         ) {
             // 172.17.0.0/16.
             LocalNetworks("Iface\neth0 000011AC 00000000 0001 0 0 0 0000FFFF")
@@ -30,71 +30,71 @@ import Testing
         return watch.states
     }
 
-    @Test func aBurstOfEventsBringsOneListAndNotOneForEach() async throws {
+    @Test func debouncesEventBursts() async throws {
         let engine = TestEngine()
         engine.set(Self.element("one"))
         var states = Self.states(of: engine).makeAsyncIterator()
-        #expect(await states.next()?.parts.map(\.origin) == ["container one"])
-        while !engine.isHeard { await Task.yield() }
+        #expect(await states.next()?.fragments.map(\.origin) == ["container one"])
+        while !engine.hasSubscribers { await Task.yield() }
         engine.set(Self.element("one"), Self.element("two"))
-        for _ in 0..<100 { engine.tell("connect", "start") }
-        #expect(await states.next()?.parts.map(\.origin).sorted() == ["container one", "container two"])
+        for _ in 0..<100 { engine.emit("connect", "start") }
+        #expect(await states.next()?.fragments.map(\.origin).sorted() == ["container one", "container two"])
         engine.set(Self.element("two"))
-        engine.tell("die")
+        engine.emit("die")
         // A list request from during the burst may still be in flight.
         var last = try #require(await states.next())
-        while last.parts.count > 1 { last = try #require(await states.next()) }
-        #expect(last.parts.map(\.origin) == ["container two"] && last.faults == [] && last.trouble == nil)
+        while last.fragments.count > 1 { last = try #require(await states.next()) }
+        #expect(last.fragments.map(\.origin) == ["container two"] && last.diagnostics == [] && last.watchError == nil)
         let lists = engine.requests.filter { $0 == "/v1.44/containers/json" }
         #expect((3...20).contains(lists.count))
     }
 
-    @Test func healthIsSeenWhenItChanges() async throws {
+    @Test func detectsHealthChanges() async throws {
         let engine = TestEngine()
         engine.set(Self.element("one", status: "Up 1 second (health: starting)"))
         var states = Self.states(of: engine).makeAsyncIterator()
         let first = try #require(await states.next())
-        while !engine.isHeard { await Task.yield() }
+        while !engine.hasSubscribers { await Task.yield() }
         engine.set(Self.element("one", status: "Up 9 seconds (healthy)"))
-        engine.tell("health_status: healthy")
+        engine.emit("health_status: healthy")
         let second = try #require(await states.next())
         // Without a backend there is no pool.
-        #expect("\(first.parts)".contains("172.17.0.2:80") == false)
-        #expect("\(second.parts)".contains("172.17.0.2:80") && second.faults == [])
+        #expect("\(first.fragments)".contains("172.17.0.2:80") == false)
+        #expect("\(second.fragments)".contains("172.17.0.2:80") && second.diagnostics == [])
     }
 
     @Test(arguments: [("1.44", "/v1.44"), ("1.24", "/v1.24"), (nil, ""), ("1.44/../x y", "")])
-    func anEngineIsAskedInItsOwnVersion(version: String?, beginning: String) async {
+    func negotiatesAPIVersion(version: String?, beginning: String) async {
         let engine = TestEngine(version: version)
         var states = Self.states(of: engine).makeAsyncIterator()
         _ = await states.next()
         #expect(engine.requests.contains("\(beginning)/containers/json"))
     }
 
-    @Test func whileAnEngineIsAwayTheLastStateStays() async {
+    @Test func keepsLastStateDuringOutage() async {
         let engine = TestEngine(status: nil)
         var states = Self.states(of: engine).makeAsyncIterator()
-        #expect(await states.next() == State(trouble: "did not respond: connection refused"))
+        #expect(await states.next() == State(watchError: "did not respond: connection refused"))
         engine.set(Self.element("one"))
-        engine.answer(with: 200)
+        engine.respond(with: 200)
         let known = await states.next()
-        #expect(known?.parts.count == 1 && known?.trouble == nil)
-        while !engine.isHeard { await Task.yield() }
-        engine.answer(with: 403)
+        #expect(known?.fragments.count == 1 && known?.watchError == nil)
+        while !engine.hasSubscribers { await Task.yield() }
+        engine.respond(with: 403)
         engine.hangUp()
         var away = known
-        away?.trouble = "responded to GET /_ping with status 403; allow it in the socket proxy"
+        away?.watchError = "responded to GET /_ping with status 403; allow it in the socket proxy"
         #expect(await states.next() == away)
     }
 
-    @Test func withoutEventsTheContainersAreListedAgainAndAgain() async {
+    @Test func pollsWithoutEvents() async {
         let engine = TestEngine(eventStatus: 403)
         engine.set(Self.element("one"))
         var states = Self.states(of: engine).makeAsyncIterator()
         var last = await states.next()
-        while let state = last, state.trouble == nil { last = await states.next() }
-        #expect(last?.trouble == "responded to GET /v1.44/events with status 403, so changes are detected late")
+        while let state = last, state.watchError == nil { last = await states.next() }
+        #expect(last?.watchError == "responded to GET /v1.44/events with status 403, so changes are detected late")
         engine.set(Self.element("two"))
-        #expect(await states.next()?.parts.map(\.origin) == ["container two"])
+        #expect(await states.next()?.fragments.map(\.origin) == ["container two"])
     }
 }

@@ -26,7 +26,7 @@ import Testing
         return ListedContainer.containers(in: Array(answer.utf8)) { $0.hasPrefix("172.18.") }
     }
 
-    @Test func whatIsOfUseIsRead() {
+    @Test func parsesRelevantFields() {
         #expect(
             Self.containers(Self.element()) == [
                 Container(
@@ -46,11 +46,11 @@ import Testing
         ("running", "Up 3 minutes (unhealthy)", false), ("paused", "Up 3 minutes (Paused)", false),
         ("restarting", "Restarting (1) 2 seconds ago", false),
     ])
-    func onlyContainersThatWorkAreReady(state: String, status: String, isReady: Bool) {
+    func onlyHealthyRunningContainersAreReady(state: String, status: String, isReady: Bool) {
         #expect(Self.containers(Self.element(state: state, status: status))?.map(\.isReady) == [isReady])
     }
 
-    @Test func aPortIsListedForEachAddressThatItIsPublishedAt() {
+    @Test func deduplicatesPublishedPorts() {
         let ports = """
             {"IP":"0.0.0.0","PrivatePort":443,"PublicPort":8443,"Type":"tcp"},{"PrivatePort":80,"Type":"tcp"},
             {"IP":"::","PrivatePort":443,"PublicPort":8443,"Type":"tcp"},{"PrivatePort":53,"Type":"udp"}
@@ -58,7 +58,7 @@ import Testing
         #expect(Self.containers(Self.element(ports: ports))?.map(\.ports) == [[80, 443]])
     }
 
-    @Test func aNetworkWithoutAnAddressIsNone() {
+    @Test func skipsNetworksWithoutAddress() {
         let networks = """
             "b":{"IPAddress":"172.18.0.3"},"c":{"IPAddress":""},"a":{"IPAddress":"","GlobalIPv6Address":"fd00::2"}
             """
@@ -79,13 +79,13 @@ import Testing
         #expect(found?[0].networks.map(\.address) == ["172.18.0.2"])
     }
 
-    @Test func anElementThatIsNoContainerCostsNoOther() {
+    @Test func skipsInvalidEntries() {
         let found = Self.containers(#"{"Id":7}"#, Self.element("one"), #"{"Id":"a","Names":null}"#)
         #expect(found?.map(\.name) == ["one"])
         #expect(ListedContainer.containers(in: Array(#"{"message":"no"}"#.utf8)) { _ in true } == nil)
     }
 
-    @Test func ownNetworksAreThoseWithoutAGateway() {
+    @Test func localNetworksHaveNoGateway() {
         // 172.18.0.0/16 and 192.0.2.0/24 in little-endian order.
         let table = """
             Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT

@@ -27,17 +27,17 @@ final class TestEngine: Sendable {
     /// The requested paths, without queries.
     var requests: [String] { state.withLock { $0.requests } }
 
-    var isHeard: Bool { state.withLock { !$0.listeners.isEmpty } }
+    var hasSubscribers: Bool { state.withLock { !$0.listeners.isEmpty } }
 
     /// Sets the containers: elements of a list in JSON.
     func set(_ containers: String...) {
         state.withLock { $0.containers = "[\(containers.joined(separator: ","))]" }
     }
 
-    func answer(with status: Int?) { state.withLock { $0.status = status } }
+    func respond(with status: Int?) { state.withLock { $0.status = status } }
 
     /// Sends each event as a separate chunk.
-    func tell(_ events: String...) {
+    func emit(_ events: String...) {
         let listeners = state.withLock { $0.listeners }
         for event in events { for listener in listeners { listener.piece(Array("{\"Action\":\"\(event)\"}\n".utf8)) } }
     }
@@ -54,29 +54,29 @@ final class TestEngine: Sendable {
     /// Handles a request.
     ///
     /// Event streams stay open until ``hangUp()``.
-    func ask(_ path: String, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListFetchResult {
+    func handle(_ path: String, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListFetchResult {
         let (end, ender) = AsyncStream.makeStream(of: Void.self)
         let answer = state.withLock { state -> ListFetchResult? in
             let name = String(path.prefix { $0 != "?" })
             state.requests.append(name)
             guard let status = state.status else { return .failed(reason: "connection refused") }
-            guard status == 200 else { return .answer(status: status, fields: [], body: []) }
+            guard status == 200 else { return .response(status: status, headers: [], body: []) }
             if name == "/_ping" {
                 let fields = state.version.map { [(name: "api-version", value: $0)] } ?? []
-                return .answer(status: 200, fields: fields, body: Array("OK".utf8))
+                return .response(status: 200, headers: fields, body: Array("OK".utf8))
             }
             let beginning = state.version.map { "/v\($0)" } ?? ""
             if name == "\(beginning)/containers/json" {
-                return .answer(status: 200, fields: [], body: Array(state.containers.utf8))
+                return .response(status: 200, headers: [], body: Array(state.containers.utf8))
             }
             guard name == "\(beginning)/events", let piece, state.eventStatus == 200 else {
-                return .answer(status: name.hasSuffix("/events") ? state.eventStatus : 400, fields: [], body: [])
+                return .response(status: name.hasSuffix("/events") ? state.eventStatus : 400, headers: [], body: [])
             }
             state.listeners.append((piece, ender))
             return nil
         }
         if let answer { return answer }
         for await _ in end {}
-        return .answer(status: 200, fields: [], body: [])
+        return .response(status: 200, headers: [], body: [])
     }
 }

@@ -74,12 +74,12 @@ enum DNSMessage {
     }
 
     /// The answer to a query whose question ends at `end`; nil for no answer.
-    static func answer(_ said: ScriptedDNSResponse, to query: [UInt8], end: Int) -> [UInt8]? {
+    static func answer(_ response: ScriptedDNSResponse, to query: [UInt8], end: Int) -> [UInt8]? {
         var answers: [TestRecord] = []
         var authorities: [TestRecord] = []
         var added: [TestRecord] = []
         var flags: UInt16 = 0x8580
-        switch said {
+        switch response {
         case .records(let records, let others): (answers, added) = (records, others)
         case .nothing(let code, let lifetime):
             flags |= UInt16(code)

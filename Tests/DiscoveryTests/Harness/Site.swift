@@ -9,8 +9,8 @@ import Synchronization
 final class ResolverFixture: Sendable {
     let resolver: Resolver
     /// The names passed to the system resolver.
-    let askedOfSystem = Log()
-    private let folder: String
+    let systemQueries = Log()
+    private let directory: String
     private let servers: [TestNameServer]
 
     /// A resolver that asks these servers; the files and the system know no names unless a test adds some.
@@ -23,16 +23,16 @@ final class ResolverFixture: Sendable {
     ) throws {
         var template = Array("/tmp/apus-names-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else { throw TestFailure("mkdtemp: \(errno)") }
-        folder = CStringDecoder.string(template)
+        directory = CStringDecoder.string(template)
         self.servers = servers
         var settings = Configuration.ResolverSettings()
         settings.servers = servers.map(\.endpoint)
         settings.timeout = timeout
-        let log = askedOfSystem
+        let log = systemQueries
         resolver = Resolver(
             settings,
-            hosts: "\(folder)/hosts",
-            file: "\(folder)/resolv.conf",
+            hosts: "\(directory)/hosts",
+            file: "\(directory)/resolv.conf",
             system: SystemLookup { name in
                 log.add(name)
                 return system(name)
@@ -43,8 +43,8 @@ final class ResolverFixture: Sendable {
     }
 
     deinit {
-        for name in ["hosts", "resolv.conf", "new"] { unlink("\(folder)/\(name)") }
-        rmdir(folder)
+        for name in ["hosts", "resolv.conf", "new"] { unlink("\(directory)/\(name)") }
+        rmdir(directory)
     }
 
     /// Asks the resolver for a host's addresses, and keeps servers and files alive until it has answered.
@@ -67,12 +67,12 @@ final class ResolverFixture: Sendable {
 
     /// Replaces a file in one step, as `mv` does.
     func write(_ name: String, _ text: String) throws {
-        let descriptor = open("\(folder)/new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        let descriptor = open("\(directory)/new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw TestFailure("open: \(errno)") }
         defer { close(descriptor) }
         let bytes = Array(text.utf8)
         guard Glibc.write(descriptor, bytes, bytes.count) == bytes.count,
-            rename("\(folder)/new", "\(folder)/\(name)") == 0
+            rename("\(directory)/new", "\(directory)/\(name)") == 0
         else { throw TestFailure("write: \(errno)") }
     }
 

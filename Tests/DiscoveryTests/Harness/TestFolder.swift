@@ -49,15 +49,15 @@ struct DiscoveryTestDirectory {
     func remove() { Self.remove(path, depth: 2) }
 
     private static func remove(_ path: String, depth: Int) {
-        if depth > 0, let folder = opendir(path) {
-            while let entry = readdir(folder) {
+        if depth > 0, let directory = opendir(path) {
+            while let entry = readdir(directory) {
                 let name = withUnsafeBytes(of: entry.pointee.d_name) {
                     String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
                 }
                 guard name != ".", name != ".." else { continue }
                 if unlink("\(path)/\(name)") != 0 { remove("\(path)/\(name)", depth: depth - 1) }
             }
-            closedir(folder)
+            closedir(directory)
         }
         rmdir(path)
     }

@@ -49,16 +49,16 @@ struct CachedListTests {
         let answers = [(0, Self.some), (10, Self.none), (60, Self.some), (80, Self.none), (139, Self.none)]
         #expect(values(answers).last == [1, 2])
         var list = CachedList<Int>()
-        #expect(!list.isKnown)
+        #expect(!list.hasResult)
         func changes(with answer: DiscoveryResult<Int>) -> Bool {
             list.receive(answer, at: Self.start, hold: Self.hold)
         }
         #expect(changes(with: Self.failed), "that something is known is a change")
-        #expect(list.trouble == LookupProblem(reason: "silence", isAnswer: false))
+        #expect(list.problem == LookupProblem(reason: "silence", isEmptyResult: false))
         #expect(!changes(with: Self.failed))
         #expect(changes(with: Self.some))
-        #expect(list.trouble == nil)
-        #expect(list.confirmed == Self.start)
+        #expect(list.problem == nil)
+        #expect(list.confirmedAt == Self.start)
         #expect(!changes(with: Self.some))
     }
 }

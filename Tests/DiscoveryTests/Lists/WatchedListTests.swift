@@ -10,7 +10,7 @@ struct WatchedListTests {
 
     private func watched(_ keys: Set<String> = ["a"]) -> WatchedLists<String, Int> {
         var lists = WatchedLists<String, Int>(interval: .seconds(1)...(.seconds(10)), hold: hold)
-        lists.need(keys, for: "pool", at: start)
+        lists.setRequired(keys, for: "pool", at: start)
         return lists
     }
 
@@ -19,7 +19,7 @@ struct WatchedListTests {
         var lists = watched()
         for answer in answers {
             _ = lists.begin(at: start + .seconds(100), limit: 1)
-            _ = lists.receive(answer, for: "a", at: start, chance: chance)
+            _ = lists.receive(answer, for: "a", at: start, jitter: chance)
         }
         for tenths in 0..<2_000 where lists.begin(at: start + .milliseconds(100 * tenths), limit: 1) == ["a"] {
             return Double(tenths) / 10
@@ -55,31 +55,31 @@ struct WatchedListTests {
         #expect(first.count == 2)
         #expect(Set(first + second) == ["a", "b", "c"])
         #expect(lists.begin(at: start, limit: 2) == [])
-        #expect(!lists.areKnown)
+        #expect(!lists.allHaveResults)
     }
 
     @Test("a connection failure advances the next lookup, down to the minimum interval")
     func hurry() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
-        lists.hurry("a", at: start + .milliseconds(100))
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
+        lists.refreshSoon("a", at: start + .milliseconds(100))
         #expect(lists.begin(at: start + .milliseconds(999), limit: 1) == [])
         #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), chance: 0)
-        lists.hurry("a", at: start + .seconds(5))
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), jitter: 0)
+        lists.refreshSoon("a", at: start + .seconds(5))
         #expect(lists.begin(at: start + .seconds(5), limit: 1) == ["a"])
     }
 
     @Test("a pool without backends refreshes only its empty lists early")
     func hurryEmpty() {
         var lists = watched(["a", "b"])
-        lists.need(["c"], for: "other", at: start)
+        lists.setRequired(["c"], for: "other", at: start)
         _ = lists.begin(at: start, limit: 3)
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
         let nothing = DiscoveryResult<Int>.none(reason: "", lifetime: .seconds(60))
-        for key in ["b", "c"] { _ = lists.receive(nothing, for: key, at: start, chance: 0) }
-        lists.hurryEmpty(of: "pool", at: start)
+        for key in ["b", "c"] { _ = lists.receive(nothing, for: key, at: start, jitter: 0) }
+        lists.refreshEmptySoon(of: "pool", at: start)
         #expect(lists.begin(at: start + .seconds(1), limit: 3) == ["b"])
     }
 
@@ -87,9 +87,9 @@ struct WatchedListTests {
     func shared() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
-        lists.hurry("a", at: start)
-        lists.need(["a"], for: "other", at: start)
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
+        lists.refreshSoon("a", at: start)
+        lists.setRequired(["a"], for: "other", at: start)
         #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
     }
 
@@ -97,15 +97,15 @@ struct WatchedListTests {
     func news() {
         var lists = watched()
         func receive(_ answer: DiscoveryResult<Int>, at second: Int) -> DiscoveryEvent? {
-            lists.receive(answer, for: "a", at: start + .seconds(second), chance: 0).news
+            lists.receive(answer, for: "a", at: start + .seconds(second), jitter: 0).event
         }
-        #expect(receive(.failed(reason: "x"), at: 0) == .trouble("x", kept: 0))
+        #expect(receive(.failed(reason: "x"), at: 0) == .problem("x", kept: 0))
         #expect(receive(.failed(reason: "x"), at: 1) == nil)
         #expect(receive(.found([1, 2], lifetime: .zero), at: 2) == .recovered)
         #expect(receive(.found([1], lifetime: .zero), at: 3) == nil)
-        #expect(receive(.none(reason: "y", lifetime: .zero), at: 4) == .trouble("y", kept: 1))
+        #expect(receive(.none(reason: "y", lifetime: .zero), at: 4) == .problem("y", kept: 1))
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 5) == nil)
-        #expect(receive(.none(reason: "y", lifetime: .zero), at: 64) == .trouble("y", kept: 0), "the list has run out")
+        #expect(receive(.none(reason: "y", lifetime: .zero), at: 64) == .problem("y", kept: 0), "the list has run out")
         #expect(lists["a"]?.failures == 5)
     }
 
@@ -113,15 +113,15 @@ struct WatchedListTests {
     func unused() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
-        _ = lists.receive(.found([1], lifetime: .zero), for: "a", at: start, chance: 0)
-        lists.need([], for: "pool", at: start)
-        #expect(lists.areKnown)
+        _ = lists.receive(.found([1], lifetime: .zero), for: "a", at: start, jitter: 0)
+        lists.setRequired([], for: "pool", at: start)
+        #expect(lists.allHaveResults)
         #expect(lists.begin(at: start + .seconds(30), limit: 1) == [])
-        lists.need(["a"], for: "other", at: start + .seconds(30))
-        #expect(lists["a"]?.held.values == [1])
-        #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, chance: 0).pools == ["other"])
-        lists.need([], for: "other", at: start + .seconds(40))
+        lists.setRequired(["a"], for: "other", at: start + .seconds(30))
+        #expect(lists["a"]?.cached.values == [1])
+        #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, jitter: 0).pools == ["other"])
+        lists.setRequired([], for: "other", at: start + .seconds(40))
         _ = lists.begin(at: start + .seconds(101), limit: 1)
-        #expect(lists["a"]?.held.values == nil)
+        #expect(lists["a"]?.cached.values == nil)
     }
 }

@@ -29,7 +29,7 @@ import Testing
     @Test(
         arguments: [(0, 0), (2_147_483_647, 2_147_483_647), (2_147_483_648, 0), (4_294_967_295, 0)] as [(UInt32, Int)]
     )
-    func aLifetimeIsTakenAsItIsOrAsNone(lifetime: UInt32, seconds: Int) async throws {
+    func ttlWithHighBitIsZero(lifetime: UInt32, seconds: Int) async throws {
         let server = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7], lifetime)]) : .nothing()
         }
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test("retries large responses over TCP, because Consul truncates silently")
-    func longAnswersAreAskedForOverTCP() async throws {
+    func retriesLargeResponsesOverTCP() async throws {
         let records = (1...5).map { TestRecord.a("app", [10, 0, 0, $0]) }
         let server = try TestNameServer { question, _ in
             guard question.type == 1 else { return .nothing() }
@@ -81,7 +81,7 @@ import Testing
         #expect(await ways() == [false])
     }
 
-    @Test func whereTCPIsCutOffTheAnswerOverUDPIsTaken() async throws {
+    @Test func fallsBackToUDPIfTCPIsBlocked() async throws {
         let records = (1...3).map { TestRecord.a("app", [10, 0, 0, $0]) }
         let server = try TestNameServer { question, _ in
             guard question.type == 1 else { return .nothing() }
@@ -92,7 +92,7 @@ import Testing
     }
 
     @Test("merges truncated responses while TCP is blocked")
-    func cutAnswersAreUsed() async throws {
+    func mergesTruncatedResponses() async throws {
         let records = (1...40).map { TestRecord.a("app", [10, 0, 0, $0]) }
         let isTCPOpen = Mutex(false)
         let server = try TestNameServer { question, before in
@@ -111,7 +111,7 @@ import Testing
     }
 
     @Test("a truncated response without records is a failure")
-    func cutAndEmptyIsNone() async throws {
+    func emptyTruncatedResponseFails() async throws {
         let server = try TestNameServer { question, _ in
             question.isOverTCP ? .silence : question.type == 1 ? .truncated() : .nothing()
         }
@@ -123,13 +123,13 @@ import Testing
     }
 
     @Test("answers over UDP may be longer than 512 bytes")
-    func longDatagramsAreAskedFor() async throws {
+    func usesEDNS() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
         _ = try await ResolverFixture([server]).addresses(of: "app")
         #expect(server.asked.allSatisfy { $0.lengthMax == 1_232 })
     }
 
-    @Test func manyNamesAreAskedForAtATime() async throws {
+    @Test func resolvesConcurrently() async throws {
         let server = try TestNameServer { question, _ in
             let number = UInt16(question.name.dropFirst(3)) ?? 0
             return question.type == 1 ? .records([.a(question.name, [10, 0] + DNSMessage.bytes(number))]) : .nothing()
@@ -148,7 +148,7 @@ import Testing
         #expect(wrong == [])
     }
 
-    @Test func anAddressIsItsOwnAnswer() async throws {
+    @Test func ipLiteralNeedsNoQuery() async throws {
         let server = try TestNameServer { _, _ in .silence }
         let answer = try await ResolverFixture([server]).addresses(of: "10.0.0.7")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(5)))

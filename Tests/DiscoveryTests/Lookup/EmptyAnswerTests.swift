@@ -8,25 +8,25 @@ import Testing
     private let empty = "DNS has no address for it"
 
     @Test(arguments: [0, 3])
-    func thatThereIsNothingHoldsAsLongAsTheZoneSays(code: Int) async throws {
+    func negativeTTLComesFromSOA(code: Int) async throws {
         let server = try TestNameServer { _, _ in .nothing(code: code, lifetime: 30) }
         let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .none(reason: empty, lifetime: .seconds(30)))
     }
 
-    @Test func withoutAWordOfTheZoneItHoldsForFiveSeconds() async throws {
+    @Test func negativeTTLDefaultsToFiveSeconds() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
         let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .none(reason: empty, lifetime: .seconds(5)))
     }
 
-    @Test func anAliasThatLeadsNowhereIsNothing() async throws {
+    @Test func danglingCNAMEIsEmpty() async throws {
         let server = try TestNameServer { _, _ in .records([.alias("app", "gone.test", 7)]) }
         let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .none(reason: empty, lifetime: .seconds(7)))
     }
 
-    @Test func theNextServerIsAskedWhereOneFails() async throws {
+    @Test func triesNextServerOnFailure() async throws {
         let failing = try TestNameServer { _, _ in .nothing(code: 2) }
         let good = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7])]) : .nothing()
@@ -36,7 +36,7 @@ import Testing
         #expect(!failing.asked.isEmpty)
     }
 
-    @Test func theNextServerIsAskedWhereOneIsSilent() async throws {
+    @Test func triesNextServerOnTimeout() async throws {
         let silent = try TestNameServer { _, _ in .silence }
         let good = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7])]) : .nothing()
@@ -76,7 +76,7 @@ import Testing
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(60)))
     }
 
-    @Test func whereOneFamilyIsEmptyAndTheOtherFailsNothingIsKnown() async throws {
+    @Test func emptyPlusFailedFamilyIsFailure() async throws {
         let server = try TestNameServer { question, _ in .nothing(code: question.type == 1 ? 2 : 0) }
         let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .failed(reason: "\(server.endpoint.text) cannot be reached, or failed"))

@@ -48,7 +48,7 @@ struct AddressFamilyProbeTests {
         if old { listen(one.descriptor, 8) }
         if new { listen(two.descriptor, 8) }
         let addresses = ["::1", "127.0.0.1"].compactMap { ScopedAddress($0) }
-        let answer = await AddressFamilyProbe.answer(.host("app", port: one.port), addresses)
+        let answer = await AddressFamilyProbe.probe(.host("app", port: one.port), addresses)
         withExtendedLifetime((one, two)) {}
         if case .found(let found, _) = answer { #expect(found == [family]) } else { #expect(family == nil) }
     }

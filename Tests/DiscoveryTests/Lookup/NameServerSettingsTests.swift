@@ -4,7 +4,7 @@ import Testing
 
 /// Checks that resolv.conf(5) is parsed as the system resolver parses it.
 @Suite struct NameServerSettingsTests {
-    @Test func theFileIsUnderstood() {
+    @Test func parsesResolvConf() {
         let text = """
             # one
             ; two
@@ -24,7 +24,7 @@ import Testing
         #expect(settings.rotates && settings.usesTCP)
     }
 
-    @Test func withoutAFileTheHostItselfIsAsked() {
+    @Test func defaultsToLocalhost() {
         let settings = NameServerSettings("", host: "lb-1.example.com")
         #expect(settings.servers == ["127.0.0.1:53"] && settings.domains == ["example.com"])
         #expect(settings.dots == 1 && settings.timeout == .seconds(1) && settings.attempts == 2)

@@ -27,7 +27,7 @@ import Testing
         #expect(server.asked.map(\.type) == [33])
     }
 
-    @Test func anAliasIsWhatTheNameItselfLeadsTo() async throws {
+    @Test func aliasIsFirstCNAMETarget() async throws {
         let server = try TestNameServer { question, _ in
             switch question.name {
             case "_acme-challenge.a.test":
@@ -56,7 +56,7 @@ import Testing
     }
 
     @Test("rejects a response with a malformed name", arguments: [[], [0xFF, 0xFF], [63, 0x61]] as [[UInt8]])
-    func brokenAnswersAreNone(target: [UInt8]) async throws {
+    func rejectsMalformedResponses(target: [UInt8]) async throws {
         let server = try TestNameServer { [name] _, _ in
             let good = TestRecord.service(name, [0, 0, 80], DNSMessage.name("good.test"))
             return .records([good, .service(name, [0, 0, 80], target)])
@@ -69,7 +69,7 @@ import Testing
     }
 
     @Test("a root target means that the service does not exist")
-    func aDotIsNoTarget() async throws {
+    func rootTargetMeansNoService() async throws {
         let server = try TestNameServer { [name] _, _ in .records([.service(name, [0, 0, 0], [0])]) }
         let answer = try await ResolverFixture([server]).services(of: name)
         let reason = "DNS has no SRV record with a host and a port for it"
@@ -80,6 +80,6 @@ import Testing
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
         let site = try ResolverFixture([server]) { _ in addresses("10.0.0.1") }
         _ = await site.services(of: name)
-        #expect(site.askedOfSystem.all == [])
+        #expect(site.systemQueries.all == [])
     }
 }

@@ -12,7 +12,7 @@ import Testing
         }
     }
 
-    @Test func theFileOfHostsComesFirstAndItsChangesAreSeen() async throws {
+    @Test func hostsFileWinsAndIsReloaded() async throws {
         let server = try Self.server()
         let site = try ResolverFixture([server], hosts: "# none\n10.0.0.1 one App # two\n::5\tapp\nx app\n")
         #expect(await site.addresses(of: "app") == .found(addresses("::5", "10.0.0.1"), lifetime: .zero))
@@ -30,7 +30,7 @@ import Testing
         #expect(await site.addresses(of: "localhost") == .found(addresses(ipv6, ipv4), lifetime: .zero))
     }
 
-    @Test func shortNamesAreLookedForInTheDomainsOfTheFile() async throws {
+    @Test func usesSearchDomains() async throws {
         let server = try Self.server()
         let site = try ResolverFixture([server], file: "search other.test known.test\n")
         let found = DiscoveryResult.found(addresses("10.0.0.7"), lifetime: .seconds(60))
@@ -57,11 +57,11 @@ import Testing
         )
     }
 
-    @Test func theSystemIsAskedWhereDNSHasNothing() async throws {
+    @Test func fallsBackToSystemResolver() async throws {
         let site = try ResolverFixture([Self.server()]) { $0 == "printer.local" ? addresses("10.0.0.3", "fe80::3%eth0") : [] }
         let found = await site.addresses(of: "printer.local")
         #expect(found == .found(addresses("fe80::3%eth0", "10.0.0.3"), lifetime: .seconds(5)))
         _ = await site.addresses(of: "known.test")
-        #expect(site.askedOfSystem.all == ["printer.local"])
+        #expect(site.systemQueries.all == ["printer.local"])
     }
 }

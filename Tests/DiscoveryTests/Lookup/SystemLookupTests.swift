@@ -24,7 +24,7 @@ import Testing
         func open() { close(ends.1) }
     }
 
-    @Test func aNameThatHangsHoldsUpNoOther() async throws {
+    @Test func hungLookupDoesNotBlockOthers() async throws {
         let gate = try Gate()
         let calls = ResolverFixture.Log()
         let lookup = SystemLookup { name in
@@ -39,7 +39,7 @@ import Testing
         #expect(await slow == addresses("10.0.0.1"))
     }
 
-    @Test func whatIsFoundTooLateIsThereForTheNextQuestion() async throws {
+    @Test func lateResultServesNextLookup() async throws {
         let gate = try Gate()
         let lookup = SystemLookup { _ in
             gate.pass()
@@ -50,7 +50,7 @@ import Testing
         #expect(await lookup.addresses(of: "slow", waitingFor: .seconds(60)) == addresses("10.0.0.1"))
     }
 
-    @Test func aNameThatIsAlwaysSlowKeepsWhatWasFoundLast() async throws {
+    @Test func slowLookupReturnsLastResult() async throws {
         let (first, second) = (try Gate(), try Gate())
         defer { second.open() }
         let calls = ResolverFixture.Log()
@@ -65,7 +65,7 @@ import Testing
         #expect(await lookup.addresses(of: "slow", waitingFor: .milliseconds(1)) == addresses("10.0.0.1"))
     }
 
-    @Test func theSystemKnowsThisHost() async {
+    @Test func resolvesLocalhost() async {
         let found = await SystemLookup().addresses(of: "localhost", waitingFor: .seconds(60))
         #expect(found.contains { $0.text == "127.0.0.1" || $0.text == "::1" })
     }

@@ -19,15 +19,15 @@ struct MemberListTests {
     func younger() {
         var list = CachedList<Int>()
         fail(&list, at: 0, [1], age: 30)
-        #expect(list.values == [1] && list.confirmed == Self.start - .seconds(30))
-        #expect(list.trouble?.reason == "silence")
+        #expect(list.values == [1] && list.confirmedAt == Self.start - .seconds(30))
+        #expect(list.problem?.reason == "silence")
         fail(&list, at: 10, [2], age: 41)
         #expect(list.values == [1])
         fail(&list, at: 10, [3], age: 39)
         #expect(list.values == [3])
         #expect(list.aged(at: Self.start + .seconds(20)) == AgedList(values: [3], age: .seconds(49)))
         _ = list.receive(.found([4], lifetime: .zero), at: Self.start + .seconds(20), hold: Self.hold)
-        #expect(list.values == [4] && list.trouble == nil)
+        #expect(list.values == [4] && list.problem == nil)
     }
 
     @Test("a list expires by its cluster-wide age")

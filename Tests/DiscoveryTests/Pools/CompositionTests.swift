@@ -16,23 +16,23 @@ struct PoolCompositionTests {
         var lists: DiscoveredLists {
             var lists = DiscoveredLists(Configuration.ResolverSettings())
             let now = ContinuousClock.now
-            lists.hosts.need(Set(hosts.keys), for: "", at: now)
-            lists.services.need(Set(services.keys), for: "", at: now)
-            lists.files.need(Set(files.keys), for: "", at: now)
+            lists.hosts.setRequired(Set(hosts.keys), for: "", at: now)
+            lists.services.setRequired(Set(services.keys), for: "", at: now)
+            lists.files.setRequired(Set(files.keys), for: "", at: now)
             for (name, texts) in hosts {
                 let found = DiscoveryResult.found(texts.compactMap { ScopedAddress($0) }, lifetime: .zero)
-                _ = lists.hosts.receive(found, for: name, at: now, chance: 0)
+                _ = lists.hosts.receive(found, for: name, at: now, jitter: 0)
             }
             for (name, records) in services {
-                _ = lists.services.receive(.found(records, lifetime: .zero), for: name, at: now, chance: 0)
+                _ = lists.services.receive(.found(records, lifetime: .zero), for: name, at: now, jitter: 0)
             }
             for (name, backends) in files {
-                _ = lists.files.receive(.found(backends, lifetime: .zero), for: name, at: now, chance: 0)
+                _ = lists.files.receive(.found(backends, lifetime: .zero), for: name, at: now, jitter: 0)
             }
             for (name, family) in families {
                 let place = Endpoint.host(name, port: 80)
-                lists.families.need([place], for: "", at: now)
-                _ = lists.families.receive(.found([family], lifetime: .zero), for: place, at: now, chance: 0)
+                lists.families.setRequired([place], for: "", at: now)
+                _ = lists.families.receive(.found([family], lifetime: .zero), for: place, at: now, jitter: 0)
             }
             return lists
         }
@@ -66,7 +66,7 @@ struct PoolCompositionTests {
             try #require(configuration.pools.first),
             additions: additions,
             lists: known.lists,
-            refusesUnixSockets: !keys.isEmpty
+            rejectsUnixSockets: !keys.isEmpty
         )
     }
 

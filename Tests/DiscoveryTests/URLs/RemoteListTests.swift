@@ -25,9 +25,9 @@ struct RemoteListTests {
 
         /// Sets the response to later requests.
         func set(_ body: String, status: Int = 200, _ fields: (String, String)...) {
-            let answer = ListFetchResult.answer(
+            let answer = ListFetchResult.response(
                 status: status,
-                fields: fields.map { (name: $0.0, value: $0.1) },
+                headers: fields.map { (name: $0.0, value: $0.1) },
                 body: Array(body.utf8)
             )
             state.withLock { $0.answer = answer }
@@ -79,9 +79,9 @@ struct RemoteListTests {
     func versions(fields: [(String, String)], asked: [String: String]) async throws {
         let server = Server()
         let lists = try Self.lists(server)
-        let answer = ListFetchResult.answer(status: 200, fields: fields.map { (name: $0.0, value: $0.1) }, body: [])
-        #expect(answer.version.map { [$0.name.lowercased(): $0.value] } ?? [:] == asked)
-        _ = await lists.look(at: Self.place)
+        let answer = ListFetchResult.response(status: 200, headers: fields.map { (name: $0.0, value: $0.1) }, body: [])
+        #expect(answer.conditionalHeader.map { [$0.name.lowercased(): $0.value] } ?? [:] == asked)
+        _ = await lists.refresh(at: Self.place)
         #expect(server.requests[0]["accept-encoding"] == "identity" && server.lastVersion == [:])
     }
 
@@ -90,14 +90,14 @@ struct RemoteListTests {
         let server = Server()
         let lists = try Self.lists(server)
         server.set("- 10.0.0.1:1\n", ("etag", "1"))
-        #expect(await lists.look(at: Self.place).answer == Self.one)
+        #expect(await lists.refresh(at: Self.place).answer == Self.one)
         server.set("", status: 304)
-        #expect(await lists.look(at: Self.place).answer == Self.one)
+        #expect(await lists.refresh(at: Self.place).answer == Self.one)
         server.set("bad gateway", status: 502)
-        #expect(await lists.look(at: Self.place).answer == .failed(reason: "returned status 502"))
+        #expect(await lists.refresh(at: Self.place).answer == .failed(reason: "returned status 502"))
         server.set("", status: 304)
         #expect(lists.apply(try Self.configuration()) == [])
-        #expect(await lists.look(at: Self.place).answer == Self.one)
+        #expect(await lists.refresh(at: Self.place).answer == Self.one)
         #expect(server.lastVersion == ["if-none-match": "1"])
     }
 
@@ -106,10 +106,10 @@ struct RemoteListTests {
         let server = Server()
         let lists = try Self.lists(server, ", headers: {authorization: one}")
         server.set("- 10.0.0.1:1\n", ("etag", "1"))
-        _ = await lists.look(at: Self.place)
+        _ = await lists.refresh(at: Self.place)
         let other = try Self.configuration(", headers: {authorization: two, accept: text/plain}")
         #expect(lists.apply(other) == [Self.place])
-        _ = await lists.look(at: Self.place)
+        _ = await lists.refresh(at: Self.place)
         #expect(server.requests.map { $0["authorization"] } == ["one", "two"])
         #expect(server.requests[1]["accept"] == "text/plain" && server.lastVersion == [:])
     }
@@ -128,7 +128,7 @@ struct RemoteListTests {
         ]
         for (body, status, field, reason) in cases {
             server.set(body, status: status, field)
-            guard case .failed(let found) = await lists.look(at: Self.place).answer else {
+            guard case .failed(let found) = await lists.refresh(at: Self.place).answer else {
                 Issue.record("\(reason)")
                 continue
             }
@@ -143,7 +143,7 @@ struct RemoteListTests {
             lookup: MockNameLookup(),
             fetching: { _, fields in server.fetch(fields) },
             logger: logger,
-            patience: .seconds(60)
+            initialLookupTimeout: .seconds(60)
         )
     }
 
@@ -153,7 +153,7 @@ struct RemoteListTests {
         server.set("- 10.0.0.1:1\n")
         let discovery = Self.discovery(server)
         let configuration = try Self.configuration()
-        #expect(discovery.draft(configuration).pools[0].backends == [])
+        #expect(discovery.unresolved(configuration).pools[0].backends == [])
         discovery.apply([:])
         #expect(await discovery.apply(configuration).pools[0].backends.map(\.name) == ["10.0.0.1:1"])
         #expect(discovery.report.map(\.failures) == [0])

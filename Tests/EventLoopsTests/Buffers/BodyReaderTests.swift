@@ -42,7 +42,7 @@ import Testing
 
     // MARK: Without chunks
 
-    @Test func a_body_that_is_none_is_complete_and_takes_nothing() {
+    @Test func an_empty_body_is_complete_and_consumes_nothing() {
         for reader in [
             BodyReader(RequestFraming.none), BodyReader(RequestFraming.length(0)),
             BodyReader(ResponseFraming.none), BodyReader(ResponseFraming.length(0)),
@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test func a_body_of_a_length_ends_there_at_every_split() {
+    @Test func a_content_length_body_ends_correctly_at_every_split() {
         let bytes = Array("hello, worldGET / HTTP/1.1".utf8)
         for encoding in [BodyReader.Encoding.asReceived, .plain] {
             for pieces in self.splits(of: bytes) {
@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func what_is_left_of_a_length_is_known() {
+    @Test func the_remaining_length_is_tracked() {
         var reader = BodyReader(ResponseFraming.length(10))
         #expect(reader.announcedLength == 10)
         var bytes = ByteBuffer(string: "abcd")
@@ -106,7 +106,7 @@ import Testing
         #expect(reader.announcedLength == (1 << 62) - 4)
     }
 
-    @Test func a_body_until_close_goes_on_plain_at_every_split() {
+    @Test func a_close_delimited_body_is_forwarded_at_every_split() {
         let bytes = Array("all of it, to the end".utf8)
         for encoding in [BodyReader.Encoding.asReceived, .plain] {
             for pieces in self.splits(of: bytes) {
@@ -137,7 +137,7 @@ import Testing
 
     // MARK: Chunks
 
-    @Test func chunks_go_on_as_they_are_or_plain_at_every_split() {
+    @Test func chunks_are_forwarded_or_decoded_at_every_split() {
         let sent =
             "5;a=b;c=\"d;\\\"\"\r\nhello\r\n007\r\n, world\r\nA\r\n0123456789\r\n"
             + "0\r\nX-Sum: 1\r\nHost: evil\r\nX-Z: 2\r\n\r\n"
@@ -157,10 +157,10 @@ import Testing
 
     @Test func random_chunks_are_forwarded_alike_however_they_arrive_trials() async throws {
         let behind = Array("PUT /".utf8)
-        try await tryInputs(300) { maker in
+        try await checkProperty(300) { maker in
             var random = FastGenerator(seed: maker.next())
             let body = RandomChunks(&random)
-            let pieces = maker.pieces(of: body.sent + behind)
+            let pieces = maker.randomChunks(of: body.sent + behind)
             for (encoding, expected) in [
                 (BodyReader.Encoding.asReceived, body.forwarded), (.chunked, body.forwarded), (.plain, body.payload),
             ] {
@@ -196,7 +196,7 @@ import Testing
         #expect(bytes.readableBytes == 5)
     }
 
-    @Test func data_in_the_middle_of_a_buffer_is_cut_at_the_right_place() {
+    @Test func the_reader_index_of_the_buffer_is_respected() {
         var reader = BodyReader(RequestFraming.chunked)
         var bytes = ByteBuffer(string: "used before 3\r\nabc\r\n0\r\n\r\nbehind")
         bytes.moveReaderIndex(forwardBy: 12)

@@ -4,13 +4,13 @@ import Testing
 @testable import EventLoops
 
 @Suite struct BufferPoolTests {
-    @Test func a_buffer_that_was_handed_back_comes_again_empty() {
+    @Test func a_recycled_buffer_is_reused_empty() {
         var pool = BufferPool()
         var buffer = pool.take()
         #expect(buffer.readableBytes == 0 && buffer.capacity >= BufferPool.initialCapacity)
         buffer.writeString("a head")
         let storage = buffer.storageAddress
-        pool.giveBack(buffer)
+        pool.recycle(buffer)
         buffer = ByteBuffer()
         let again = pool.take()
         #expect(again.readableBytes == 0 && again.storageAddress == storage)
@@ -21,7 +21,7 @@ import Testing
         var buffer = pool.take()
         buffer.writeString("still being written to a socket")
         let kept = buffer
-        pool.giveBack(buffer)
+        pool.recycle(buffer)
         var next = pool.take()
         next.writeString("something else entirely, and longer")
         #expect(String(buffer: kept) == "still being written to a socket")
@@ -29,13 +29,13 @@ import Testing
 
     @Test func large_buffers_are_not_kept() {
         var pool = BufferPool()
-        pool.giveBack(ByteBufferAllocator().buffer(capacity: BufferPool.capacityMax * 2))
+        pool.recycle(ByteBufferAllocator().buffer(capacity: BufferPool.capacityMax * 2))
         #expect(pool.take().capacity <= BufferPool.capacityMax)
     }
 
     @Test func spare_buffers_have_a_limit() {
         var pool = BufferPool()
-        for _ in 0..<(BufferPool.spareMax + 50) { pool.giveBack(ByteBufferAllocator().buffer(capacity: 4_096)) }
+        for _ in 0..<(BufferPool.spareMax + 50) { pool.recycle(ByteBufferAllocator().buffer(capacity: 4_096)) }
         var kept = 0
         for _ in 0..<(BufferPool.spareMax + 50) where pool.take().capacity == 4_096 { kept += 1 }
         #expect(kept == BufferPool.spareMax)

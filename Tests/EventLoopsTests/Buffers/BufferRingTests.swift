@@ -10,7 +10,7 @@ struct BufferRingTests {
         #expect(buffer.readableBytes == 0)
         buffer.writeString(text)
         let memory = buffer.withUnsafeReadableBytes { $0.baseAddress }
-        ring.giveBack(buffer)
+        ring.recycle(buffer)
         return (buffer, memory)
     }
 

@@ -23,18 +23,18 @@ import Testing
         return sizes
     }
 
-    @Test func a_burst_goes_out_in_parts() {
+    @Test func a_large_write_is_split() {
         #expect(self.sizes(65_536) == [32_000, 32_000, 1_536])
         #expect(self.sizes(32_000, 32_001) == [32_000, 32_000, 1])
     }
 
-    @Test func small_buffers_go_together() {
+    @Test func small_writes_are_coalesced() {
         #expect(self.sizes(200, 2_000, 0, 14_184, 1) == [16_384, 1])
         #expect(self.sizes(200, 40_000) == [200, 32_000, 8_000])
         #expect(self.sizes() == [] && self.sizes(0) == [])
     }
 
-    @Test func what_comes_while_others_go_is_behind_them() {
+    @Test func appends_during_a_flush_keep_their_order() {
         var queue = TLSWriteQueue()
         queue.append(ByteBuffer(string: String(repeating: "a", count: 40_000)))
         #expect(queue.next()?.readableBytes == 32_000)

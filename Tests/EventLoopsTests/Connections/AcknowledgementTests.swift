@@ -20,7 +20,7 @@ import Testing
             StreamSocket.delayAcknowledgements(of: descriptor, true)
             var isQuick = [Self.acknowledgesAtOnce(descriptor)]
             SocketConnection(descriptor, of: nil, on: loop).serve { channel in
-                _ = try Connection.behind(channel.pipeline.syncOperations, tls: nil, on: loop)
+                _ = try Connection.attach(channel.pipeline.syncOperations, tls: nil, on: loop)
                 channel.pipeline.fireUserInboundEventTriggered(TLSUserEvent.handshakeCompleted(negotiatedProtocol: nil))
                 isQuick.append(Self.acknowledgesAtOnce(descriptor))
             }
@@ -33,12 +33,12 @@ import Testing
     @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionRecorder())
+        let (loop, recorder) = (try SocketLoop.start(), ConnectionRecorder())
         try await loop.submit {
-            notes.connection = SocketConnection(to: listener.localAddress, on: loop)
-            notes.connection?.user = notes
+            recorder.connection = SocketConnection(to: listener.localAddress, on: loop)
+            recorder.connection?.delegate = recorder
         }.get()
-        var events = notes.events.makeAsyncIterator()
+        var events = recorder.events.makeAsyncIterator()
         #expect(await events.next() == .connected)
         var waiting = pollfd(fd: listener.descriptor, events: Int16(POLLIN), revents: 0)
         #expect(poll(&waiting, 1, 60_000) == 1)
@@ -46,12 +46,12 @@ import Testing
         defer { close(peer) }
         // As the kernel does when bytes are sent soon after the handshake.
         try await loop.submit {
-            StreamSocket.delayAcknowledgements(of: notes.connection?.socket ?? -1, true)
-            notes.connection?.read()
+            StreamSocket.delayAcknowledgements(of: recorder.connection?.socket ?? -1, true)
+            recorder.connection?.read()
         }.get()
         #expect(send(peer, "head", 4, 0) == 4)
         #expect(await events.next() == .received("head"))
-        #expect(try await loop.submit { Self.acknowledgesAtOnce(notes.connection?.socket ?? -1) }.get())
+        #expect(try await loop.submit { Self.acknowledgesAtOnce(recorder.connection?.socket ?? -1) }.get())
         try await loop.shutdownGracefully()
     }
 
@@ -73,17 +73,17 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func a_handshake_ends_in_its_turn_with_one_packet(clientSpeaks: Bool) async throws {
+    func the_tcp_handshake_completes_in_one_iteration_with_one_packet(clientSpeaks: Bool) async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionRecorder())
+        let (loop, recorder) = (try SocketLoop.start(), ConnectionRecorder())
         let packets = loop.makePromise(of: UInt32.self)
         try await loop.submit {
             let (connection, client) = (SocketConnection(to: listener.localAddress, on: loop), Client())
             if clientSpeaks { client.backend = connection }
-            connection.user = notes
-            notes.whenConnected = {
-                loop.continueSoon(client)
+            connection.delegate = recorder
+            recorder.whenConnected = {
+                loop.resumeSoon(client)
                 loop.execute { packets.succeed(Self.packets(of: connection.socket)) }
             }
         }.get()
@@ -92,15 +92,15 @@ import Testing
         try await loop.shutdownGracefully()
     }
 
-    @Test func a_held_handshake_ends_when_its_user_says_so() async throws {
+    @Test func a_held_handshake_completes_when_the_delegate_releases_it() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionRecorder())
+        let (loop, recorder) = (try SocketLoop.start(), ConnectionRecorder())
         let seen = loop.makePromise(of: (wasOwed: Bool, packets: UInt32).self)
         try await loop.submit {
             let connection = SocketConnection(to: listener.localAddress, on: loop)
-            connection.user = notes
-            notes.whenConnected = {
+            connection.delegate = recorder
+            recorder.whenConnected = {
                 connection.holdHandshake(true)
                 loop.execute {
                     let wasOwed = connection.output.owesAcknowledgement

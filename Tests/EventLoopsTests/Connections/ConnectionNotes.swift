@@ -22,12 +22,12 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
     let events: AsyncStream<Event>
     private let continuation: AsyncStream<Event>.Continuation
     /// Whether to request another read after each one.
-    private let readsOn: Bool
+    private let autoRead: Bool
     /// Whether a call to the connection is in progress.
     private var isCalling = false
 
-    init(readsOn: Bool = true) {
-        self.readsOn = readsOn
+    init(autoRead: Bool = true) {
+        self.autoRead = autoRead
         (self.events, self.continuation) = AsyncStream.makeStream()
     }
 
@@ -35,7 +35,7 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
     /// Called once, when the connection is open.
     var whenConnected: (() -> Void)?
 
-    private func note(_ event: Event) {
+    private func record(_ event: Event) {
         precondition(!self.isCalling, "a function of the connection called its user")
         self.continuation.yield(event)
     }
@@ -49,23 +49,23 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
     }
 
     func connected() {
-        self.note(.connected)
+        self.record(.connected)
         self.whenConnected.take()?()
     }
 
-    func received(_ bytes: ByteBuffer) { self.note(.received(String(buffer: bytes))) }
-    func inputEnded() { self.note(.inputEnded) }
-    func becameWritable() { self.note(.becameWritable) }
-    func outputEnded() { self.note(.outputEnded) }
-    func outputBroke() { self.note(.outputBroke) }
+    func received(_ bytes: ByteBuffer) { self.record(.received(String(buffer: bytes))) }
+    func inputEnded() { self.record(.inputEnded) }
+    func becameWritable() { self.record(.becameWritable) }
+    func outputEnded() { self.record(.outputEnded) }
+    func outputBroke() { self.record(.outputBroke) }
 
     func readEnded() {
-        self.note(.readEnded)
-        if self.readsOn { self.call { $0.read() } }
+        self.record(.readEnded)
+        if self.autoRead { self.call { $0.read() } }
     }
 
     func connectionEnded(_ error: (any Error)?) {
-        self.note(.ended((error as? IOError)?.errnoCode))
+        self.record(.ended((error as? IOError)?.errnoCode))
         self.continuation.finish()
         self.connection = nil
     }
@@ -76,12 +76,12 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
 /// The test drives the peer with blocking calls.
 struct RecordedConnection {
     let loop: SocketLoop
-    let notes: ConnectionRecorder
+    let recorder: ConnectionRecorder
     let peer: CInt
 
     /// `buffer`: The approximate size of the kernel's buffer for sent bytes; nil for the default.
     static func run(
-        readsOn: Bool = true,
+        autoRead: Bool = true,
         buffer: CInt? = nil,
         _ body: (RecordedConnection) async throws -> Void
     ) async throws {
@@ -100,31 +100,31 @@ struct RecordedConnection {
             setsockopt(accepted.socket, SOL_SOCKET, SO_SNDBUF, &buffer, socklen_t(MemoryLayout<CInt>.size))
         }
         let loop = try SocketLoop.start()
-        let notes = ConnectionRecorder(readsOn: readsOn)
+        let recorder = ConnectionRecorder(autoRead: autoRead)
         try await loop.submit {
             let connection = SocketConnection(accepted.socket, of: accepted.client, on: loop)
-            connection.user = notes
-            notes.connection = connection
+            connection.delegate = recorder
+            recorder.connection = connection
             connection.open()
-            if readsOn { notes.call { $0.read() } }
+            if autoRead { recorder.call { $0.read() } }
         }.get()
-        try await body(RecordedConnection(loop: loop, notes: notes, peer: peer))
-        try await loop.submit { notes.call { $0.reset() } }.get()
+        try await body(RecordedConnection(loop: loop, recorder: recorder, peer: peer))
+        try await loop.submit { recorder.call { $0.reset() } }.get()
         try await loop.shutdownGracefully()
     }
 
     /// Calls functions of the connection on its event loop.
     func call(_ body: @escaping @Sendable (SocketConnection) -> Void) async throws {
-        let notes = self.notes
-        try await self.loop.submit { notes.call(body) }.get()
+        let recorder = self.recorder
+        try await self.loop.submit { recorder.call(body) }.get()
     }
 
-    func say(_ text: String) {
+    func peerSend(_ text: String) {
         _ = text.withCString { send(self.peer, $0, strlen($0), CInt(MSG_NOSIGNAL)) }
     }
 
     /// Reads exactly this many bytes, or fewer if the connection ends before.
-    func hear(_ count: Int) -> [UInt8] {
+    func peerReceive(_ count: Int) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         var received = 0
         while received < count {
@@ -140,7 +140,7 @@ struct RecordedConnection {
     /// The events up to and including one of this kind.
     func events(until last: ConnectionRecorder.Event) async -> [ConnectionRecorder.Event] {
         var events: [ConnectionRecorder.Event] = []
-        for await event in self.notes.events {
+        for await event in self.recorder.events {
             events.append(event)
             if event == last { break }
         }

@@ -39,7 +39,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func a_small_write_is_sent_behind_the_events_of_its_turn(isFlushed: Bool) async throws {
+    func a_small_write_is_sent_after_the_events_of_its_iteration(isFlushed: Bool) async throws {
         try await RecordedConnection.run { pair in
             let peer = pair.peer
             try await pair.serve([
@@ -48,33 +48,33 @@ import Testing
                     if isFlushed { connection.enqueue(bytes) } else { connection.send(bytes) }
                     connection.flush()
                 },
-                { connection in #expect(!connection.output.held.isEmpty && !hasBytes(peer)) },
+                { connection in #expect(!connection.output.batched.isEmpty && !hasBytes(peer)) },
             ])
-            #expect(pair.hear(5) == Array("first".utf8))
+            #expect(pair.peerReceive(5) == Array("first".utf8))
         }
     }
 
-    @Test func a_slow_event_ends_the_wait() async throws {
+    @Test func a_slow_event_flushes_the_batch() async throws {
         try await RecordedConnection.run { pair in
             try await pair.serve([
                 { $0.send(ByteBuffer(string: "first")) },
                 { _ in usleep(UInt32(2 * WriteBatcher.delayMax / 1_000)) },
-                { #expect($0.output.held.isEmpty) },
+                { #expect($0.output.batched.isEmpty) },
             ])
-            #expect(pair.hear(5) == Array("first".utf8))
+            #expect(pair.peerReceive(5) == Array("first".utf8))
         }
     }
 
     @Test(arguments: FollowUp.allCases)
-    func a_held_write_comes_before_all_that_follows(sequel: FollowUp) async throws {
+    func a_batched_write_precedes_later_operations(followUp: FollowUp) async throws {
         try await RecordedConnection.run { pair in
             try await pair.serve([
                 {
                     $0.send(ByteBuffer(string: "first"))
-                    sequel.perform(on: $0)
+                    followUp.perform(on: $0)
                 }
             ])
-            #expect(pair.hear(5 + sequel.bytes.count) == Array("first".utf8) + sequel.bytes)
+            #expect(pair.peerReceive(5 + followUp.bytes.count) == Array("first".utf8) + followUp.bytes)
         }
     }
 
@@ -87,12 +87,12 @@ import Testing
         try await RecordedConnection.run(buffer: buffer) { pair in
             try await pair.serve([{ for write in writes { $0.send(ByteBuffer(bytes: write)) } }])
             let all = Array(writes.joined())
-            #expect(pair.hear(all.count) == all)
+            #expect(pair.peerReceive(all.count) == all)
         }
     }
 
     /// A connection with TLS is closed as soon as nothing is queued.
-    @Test func bytes_that_the_kernel_refuses_count_as_queued() async throws {
+    @Test func bytes_that_the_kernel_does_not_accept_count_as_queued() async throws {
         try await RecordedConnection.run(buffer: 8_192) { pair in
             try await pair.serve([
                 { connection in
@@ -100,7 +100,7 @@ import Testing
                     while send(connection.socket, bytes, bytes.count, CInt(MSG_DONTWAIT)) > 0 {}
                     connection.send(ByteBuffer(bytes: bytes))
                     let queued = connection.queuedBytes
-                    #expect(connection.output.held.isEmpty && queued == connection.output.queue.byteCount)
+                    #expect(connection.output.batched.isEmpty && queued == connection.output.queue.byteCount)
                 }
             ])
         }
@@ -124,11 +124,11 @@ private final class Step: SocketSource {
 extension RecordedConnection {
     /// Runs each step as a separate event within one loop iteration.
     fileprivate func serve(_ steps: [@Sendable (SocketConnection) -> Void]) async throws {
-        let (loop, notes) = (self.loop, self.notes)
+        let (loop, recorder) = (self.loop, self.recorder)
         let served = loop.makePromise(of: Void.self)
         loop.execute {
-            for step in steps { loop.continueNextTurn(Step { notes.call(step) }) }
-            loop.continueNextTurn(Step { served.succeed() })
+            for step in steps { loop.resumeNextIteration(Step { recorder.call(step) }) }
+            loop.resumeNextIteration(Step { served.succeed() })
         }
         try await served.futureResult.get()
     }

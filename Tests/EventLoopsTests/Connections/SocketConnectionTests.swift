@@ -26,12 +26,12 @@ import Testing
         return bytes
     }
 
-    @Test func bytes_come_as_often_as_they_are_asked_for() async throws {
-        try await RecordedConnection.run(readsOn: false) { pair in
-            pair.say("one")
+    @Test func bytes_are_delivered_once_per_read_request() async throws {
+        try await RecordedConnection.run(autoRead: false) { pair in
+            pair.peerSend("one")
             try await pair.call { $0.read() }
             #expect(await pair.events(until: .readEnded) == [.received("one"), .readEnded])
-            pair.say("two")
+            pair.peerSend("two")
             // The kernel reports the data, but it stays unread.
             try await pair.call { _ in }
             shutdown(pair.peer, CInt(SHUT_WR))
@@ -46,9 +46,9 @@ import Testing
         }
     }
 
-    @Test func a_client_that_has_finished_gets_all_and_then_the_end() async throws {
+    @Test func a_half_closed_client_gets_all_data_and_then_eof() async throws {
         try await RecordedConnection.run { pair in
-            pair.say("last words")
+            pair.peerSend("last words")
             shutdown(pair.peer, CInt(SHUT_WR))
             _ = await pair.events(until: .inputEnded)
             let bytes = Self.pattern(1_000_000)
@@ -56,7 +56,7 @@ import Testing
                 $0.enqueue(bytes)
                 $0.endOutput()
             }
-            #expect(pair.hear(1_000_001) == Array(bytes.readableBytesView))
+            #expect(pair.peerReceive(1_000_001) == Array(bytes.readableBytesView))
             #expect(await pair.events(until: .ended(nil)).last == .ended(nil))
         }
     }
@@ -71,41 +71,41 @@ import Testing
                 // Later writes are discarded.
                 $0.send(ByteBuffer(string: "more"))
             }
-            #expect(pair.hear(600_000) == Array(bytes.readableBytesView) + Array("end".utf8))
+            #expect(pair.peerReceive(600_000) == Array(bytes.readableBytesView) + Array("end".utf8))
             #expect(await pair.events(until: .ended(nil)).last == .ended(nil))
         }
     }
 
-    @Test func the_word_that_no_more_comes_is_sent_behind_all_and_told() async throws {
+    @Test func a_half_close_follows_all_data_and_is_reported() async throws {
         try await RecordedConnection.run(buffer: 8_192) { pair in
             let bytes = Self.pattern(300_000)
             try await pair.call {
                 $0.send(bytes)
                 $0.endOutput()
             }
-            #expect(pair.hear(400_000).count == 300_000)
+            #expect(pair.peerReceive(400_000).count == 300_000)
             #expect(await pair.events(until: .outputEnded).last == .outputEnded)
-            pair.say("thanks")
+            pair.peerSend("thanks")
             #expect(await pair.events(until: .readEnded) == [.received("thanks"), .readEnded])
         }
     }
 
-    @Test func who_writes_too_much_waits_until_the_other_end_has_read() async throws {
+    @Test func a_full_connection_is_unwritable_until_the_peer_reads() async throws {
         try await RecordedConnection.run(buffer: 8_192) { pair in
             let bytes = Self.pattern(400_000)
             try await pair.call {
                 $0.send(bytes)
-                #expect(!$0.isWritable && $0.queuedBytes > 65_536 && $0.untakenBytes >= $0.queuedBytes)
+                #expect(!$0.isWritable && $0.queuedBytes > 65_536 && $0.unacknowledgedBytes >= $0.queuedBytes)
             }
-            #expect(pair.hear(400_000) == Array(bytes.readableBytesView))
+            #expect(pair.peerReceive(400_000) == Array(bytes.readableBytesView))
             #expect(await pair.events(until: .becameWritable) == [.becameWritable])
             try await pair.call { #expect($0.isWritable && $0.queuedBytes <= 32_768) }
         }
     }
 
-    @Test func what_was_said_before_a_reset_comes_before_it() async throws {
-        try await RecordedConnection.run(readsOn: false) { pair in
-            pair.say("answer")
+    @Test func data_sent_before_a_reset_is_delivered_first() async throws {
+        try await RecordedConnection.run(autoRead: false) { pair in
+            pair.peerSend("answer")
             StreamSocket.resetOnClose(pair.peer)
             // Keep the descriptor valid, since the test's cleanup closes it.
             let other = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
@@ -120,18 +120,18 @@ import Testing
         }
     }
 
-    @Test func a_port_where_nobody_listens_refuses() async throws {
+    @Test func connecting_to_a_closed_port_is_refused() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         listener.close()
         let loop = try SocketLoop.start()
-        let notes = ConnectionRecorder()
+        let recorder = ConnectionRecorder()
         try await loop.submit {
             let connection = SocketConnection(to: listener.localAddress, on: loop)
-            connection.user = notes
+            connection.delegate = recorder
             connection.send(ByteBuffer(string: "hello"))
         }.get()
         var events: [ConnectionRecorder.Event] = []
-        for await event in notes.events { events.append(event) }
+        for await event in recorder.events { events.append(event) }
         #expect(events == [.ended(ECONNREFUSED)])
         try await loop.shutdownGracefully()
     }
@@ -160,10 +160,10 @@ import Testing
                 }
                 start += steps.reduce(0) { $0 + $1.size }
                 let count = random.below(start - read + 1)
-                #expect(pair.hear(count) == Array(Self.pattern(count, from: read).readableBytesView))
+                #expect(pair.peerReceive(count) == Array(Self.pattern(count, from: read).readableBytesView))
                 read += count
             }
-            #expect(pair.hear(start - read) == Array(Self.pattern(start - read, from: read).readableBytesView))
+            #expect(pair.peerReceive(start - read) == Array(Self.pattern(start - read, from: read).readableBytesView))
             try await pair.call { #expect($0.queuedBytes == 0) }
         }
     }

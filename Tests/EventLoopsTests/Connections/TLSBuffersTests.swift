@@ -42,7 +42,7 @@ import Testing
         return try #require(found.withLockedValue { $0 })
     }
 
-    @Test func sent_output_is_given_back_after_a_whole_interval_without_use() async throws {
+    @Test func sent_output_is_released_after_an_idle_interval() async throws {
         let counts: [Int] = try await self.play { buffers, _ in
             let output = Self.buffer()
             buffers.encrypted(output)
@@ -54,7 +54,7 @@ import Testing
         #expect(counts[0] == 0 && counts[1] >= Self.size - Self.page)
     }
 
-    @Test func output_that_waits_for_the_other_side_stays() async throws {
+    @Test func queued_output_is_kept() async throws {
         let (queued, lost) = try await self.play { buffers, socket in
             let output = Self.buffer()
             buffers.encrypted(output)
@@ -65,7 +65,7 @@ import Testing
         #expect(queued > 0 && lost.isEmpty)
     }
 
-    @Test(arguments: [1, 4_096, 70_001]) func delivered_input_stays_and_the_rest_goes(count: Int) async throws {
+    @Test(arguments: [1, 4_096, 70_001]) func only_pages_after_the_delivered_input_are_released(count: Int) async throws {
         let lost = try await self.play { buffers, _ in
             let input = Self.buffer(written: count)
             buffers.decrypted(input)
@@ -75,7 +75,7 @@ import Testing
         #expect((count..<count + Self.page).contains(lost.lowerBound))
     }
 
-    @Test func buffers_that_the_library_uses_again_stay() async throws {
+    @Test func reused_buffers_are_kept() async throws {
         let (output, input) = try await self.play { buffers, _ in
             let (output, input) = (Self.buffer(), Self.buffer(written: 1))
             buffers.encrypted(output)
@@ -88,7 +88,7 @@ import Testing
         #expect(output.isEmpty && input.isEmpty)
     }
 
-    @Test func only_a_large_message_has_pages_given_back_a_second_time() async throws {
+    @Test func only_a_large_message_causes_a_second_release() async throws {
         let wereGivenBack: [Bool] = try await self.play { buffers, _ in
             [100, 100, Self.page + 1].map { written in
                 let output = Self.buffer(written: written)

@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct ScheduledTaskQueueTests {
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
-    func tasks_come_in_the_order_of_their_times_whatever_is_cancelled(seed: UInt64) {
+    func tasks_run_in_deadline_order_despite_cancellations(seed: UInt64) {
         var random = FastGenerator(seed: seed)
         var queue = ScheduledTaskQueue()
         var waiting: [(deadline: UInt64, number: UInt64)] = []

@@ -22,7 +22,7 @@ import Testing
         try await loop.shutdownGracefully()
     }
 
-    @Test func what_is_scheduled_comes_at_its_time_unless_cancelled() async throws {
+    @Test func scheduled_tasks_run_on_time_unless_cancelled() async throws {
         let loop = try SocketLoop.start()
         let start = NIODeadline.now()
         let never = loop.scheduleTask(in: .milliseconds(10)) { Issue.record("a cancelled task ran") }
@@ -35,14 +35,14 @@ import Testing
         try await loop.shutdownGracefully()
     }
 
-    @Test func what_came_while_the_loop_stood_still_is_read_before_any_deadline() async throws {
+    @Test func input_from_a_stall_is_read_before_timers_fire() async throws {
         let loop = try SocketLoop.start()
         // More events than one poll returns.
         let sockets = (0..<600).map { _ in clinux_eventfd(0, CInt(O_CLOEXEC) | CInt(O_NONBLOCK)) }
         let sources = sockets.map { _ in CountingSource() }
         let seen = try await loop.flatSubmit {
             for (socket, source) in zip(sockets, sources) {
-                #expect(loop.watchChanges(of: socket, for: source, withRoom: false))
+                #expect(loop.watchEdgeTriggered(of: socket, for: source, writable: false))
             }
             var one: UInt64 = 1
             for socket in sockets { _ = write(socket, &one, MemoryLayout<UInt64>.size) }
@@ -53,27 +53,27 @@ import Testing
         try await loop.shutdownGracefully()
     }
 
-    @Test func nobody_waits_for_a_loop_that_has_ended() async throws {
+    @Test func tasks_submitted_after_shutdown_still_run() async throws {
         let loop = try SocketLoop.start()
         loop.execute { loop.execute {} }
         try await loop.shutdownGracefully()
         #expect(try await loop.submit { 7 }.get() == 7)
     }
 
-    @Test func a_closed_socket_that_a_child_still_holds_tells_nobody() async throws {
+    @Test func events_of_a_closed_socket_held_by_a_child_are_ignored() async throws {
         let loop = try SocketLoop.start()
         var ends: [CInt] = [-1, -1]
         #expect(socketpair(AF_UNIX, CInt(SOCK_STREAM.rawValue), 0, &ends) == 0)
         let (socket, copy) = (ends[0], dup(ends[0]))
         let closed = CountingSource()
-        #expect(try await loop.submit { loop.watchChanges(of: socket, for: closed, withRoom: false) }.get())
+        #expect(try await loop.submit { loop.watchEdgeTriggered(of: socket, for: closed, writable: false) }.get())
         try await loop.submit { loop.close(socket) }.get()
         // Another socket reuses the descriptor, unless a concurrent test takes it first.
         let other = CountingSource()
         var others: [CInt] = [-1, -1]
         #expect(socketpair(AF_UNIX, CInt(SOCK_STREAM.rawValue), 0, &others) == 0)
         let next = others[0]
-        #expect(try await loop.submit { loop.watchChanges(of: next, for: other, withRoom: false) }.get())
+        #expect(try await loop.submit { loop.watchEdgeTriggered(of: next, for: other, writable: false) }.get())
         _ = write(ends[1], "x", 1)
         _ = write(others[1], "x", 1)
         while try await loop.submit({ other.count }).get() == 0 {}
@@ -82,27 +82,27 @@ import Testing
         for descriptor in [copy, ends[1]] + others { close(descriptor) }
     }
 
-    @Test func a_loop_without_a_thread_serves_what_is_ready_when_it_is_told_to() throws {
-        let loop = try SocketLoop.guest()
+    @Test func an_embedded_loop_handles_events_when_polled() throws {
+        let loop = try SocketLoop.embedded()
         let socket = clinux_eventfd(0, CInt(O_CLOEXEC) | CInt(O_NONBLOCK))
         let source = CountingSource()
-        #expect(loop.watchChanges(of: socket, for: source, withRoom: false))
-        #expect(!loop.serve())
+        #expect(loop.watchEdgeTriggered(of: socket, for: source, writable: false))
+        #expect(!loop.pollOnce())
         var one: UInt64 = 1
         _ = write(socket, &one, MemoryLayout<UInt64>.size)
         #expect(source.count == 0)
-        #expect(loop.serve() && source.count == 1)
+        #expect(loop.pollOnce() && source.count == 1)
         loop.close(socket)
-        loop.keepForThisTurn(source)
-        #expect(!loop.serve() && source.count == 1 && source.hasEnded)
+        loop.retainForIteration(source)
+        #expect(!loop.pollOnce() && source.count == 1 && source.hasEnded)
     }
 
-    @Test func a_source_with_work_left_gets_one_share_of_each_turn() async throws {
+    @Test func a_source_with_work_left_runs_once_per_iteration() async throws {
         let turns = NIOLockedValueBox(0)
         let loop = try SocketLoop.start { turns.withLockedValue { $0 += 1 } }
         // The socket is always readable, in addition to the source's remaining work.
         let socket = clinux_eventfd(1, CInt(O_CLOEXEC) | CInt(O_NONBLOCK))
-        let source = BusySource(turns: turns, loop: loop) { $0.continueNextTurn($1) }
+        let source = BusySource(turns: turns, loop: loop) { $0.resumeNextIteration($1) }
         #expect(try await loop.submit { loop.watch(socket, for: source) }.get())
         let seen = try await source.done.futureResult.get()
         try await loop.submit { loop.unwatch(socket) }.get()
@@ -111,11 +111,11 @@ import Testing
         close(socket)
     }
 
-    @Test func a_source_goes_on_behind_the_events_of_a_turn_once() async throws {
+    @Test func a_deferred_source_resumes_once_after_the_events() async throws {
         let turns = NIOLockedValueBox(0)
         let loop = try SocketLoop.start { turns.withLockedValue { $0 += 1 } }
         let socket = clinux_eventfd(1, CInt(O_CLOEXEC) | CInt(O_NONBLOCK))
-        let source = BusySource(turns: turns, loop: loop) { $0.continueSoon($1) }
+        let source = BusySource(turns: turns, loop: loop) { $0.resumeSoon($1) }
         #expect(try await loop.submit { loop.watch(socket, for: source) }.get())
         let seen = try await source.done.futureResult.get()
         try await loop.submit { loop.unwatch(socket) }.get()
@@ -156,5 +156,5 @@ private final class CountingSource: SocketSource, @unchecked Sendable {
     private(set) var hasEnded = false
 
     override func becameReady(_ events: SocketEvents, now: UInt64) { self.count += 1 }
-    override func turnEnded() { self.hasEnded = true }
+    override func iterationEnded() { self.hasEnded = true }
 }

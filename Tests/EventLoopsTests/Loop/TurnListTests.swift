@@ -3,7 +3,7 @@ import Testing
 @testable import EventLoops
 
 @Suite struct DoubleBufferedListTests {
-    @Test func what_comes_while_a_list_is_worked_off_is_in_the_next_one() {
+    @Test func elements_appended_during_a_drain_go_to_the_next_batch() {
         var list = DoubleBufferedList<Int>()
         #expect(list.isEmpty && list.take().isEmpty)
         for round in 0..<3 {
@@ -12,7 +12,7 @@ import Testing
             let taken = list.take()
             #expect(taken == [round, round + 10] && list.isEmpty)
             list.append(round + 20)
-            list.giveBack(taken)
+            list.recycle(taken)
             #expect(list.take() == [round + 20] && list.isEmpty)
         }
     }

@@ -51,7 +51,7 @@ import Testing
         socket.close()
     }
 
-    @Test func an_address_in_use_is_named() throws {
+    @Test func an_address_in_use_is_reported() throws {
         let socket = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         let port = try #require(socket.localAddress.port)
         let error = self.failure(of: .ip("127.0.0.1", port: port)) as? ListeningSocket.Failure
@@ -61,17 +61,17 @@ import Testing
     }
 
     @Test(arguments: ["192.0.2.1", "2001:db8::1"])
-    func an_address_that_the_host_does_not_have_yet_is_taken(address: String) throws {
+    func a_nonlocal_address_can_be_bound(address: String) throws {
         // Addresses reserved for documentation (RFC 5737, RFC 3849).
         let socket = try ListeningSocket.open(.ip(address, port: 0))
-        #expect(socket.isAhead && socket.localAddress.ipAddress == address && socket.localAddress.port != 0)
+        #expect(socket.isFreeBound && socket.localAddress.ipAddress == address && socket.localAddress.port != 0)
         socket.close()
         let here = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
-        #expect(!here.isAhead)
+        #expect(!here.isFreeBound)
         here.close()
     }
 
-    @Test func a_host_name_is_no_address_to_listen_on() {
+    @Test func a_host_name_cannot_be_bound() {
         #expect(self.failure(of: .host("localhost", port: 0)) is ListeningSocket.Failure)
     }
 
@@ -118,7 +118,7 @@ import Testing
         #expect(TemporaryDirectory.content(of: path) == Array("precious".utf8))
     }
 
-    @Test func a_path_that_cannot_be_is_an_error() {
+    @Test func an_invalid_path_is_an_error() {
         #expect(self.failure(of: .unix(self.directory.file("missing/socket"))) is ListeningSocket.Failure)
         let long = self.directory.file(String(repeating: "x", count: 200))
         #expect(self.failure(of: .unix(long)) is ListeningSocket.Failure)
@@ -133,9 +133,9 @@ import Testing
     func endpoints_read_as_the_configuration_writes_them(endpoint: Endpoint, text: String) {
         #expect(endpoint.text == text)
         if case .unix = endpoint {
-            #expect(endpoint.hostField == "localhost")
+            #expect(endpoint.hostHeader == "localhost")
         } else {
-            #expect(endpoint.hostField == text)
+            #expect(endpoint.hostHeader == text)
         }
     }
 

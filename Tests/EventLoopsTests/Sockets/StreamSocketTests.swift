@@ -17,7 +17,7 @@ import Testing
 
     private func isItsOwnEnd(_ socket: CInt, to place: SocketAddress) -> Bool {
         #expect(place.withSockAddr { connect(socket, $0, socklen_t($1)) } == 0)
-        return StreamSocket.isItsOwnEnd(socket, at: UInt16(clamping: place.port ?? 0))
+        return StreamSocket.isSelfConnected(socket, at: UInt16(clamping: place.port ?? 0))
     }
 
     @Test(arguments: ["127.0.0.1", "::1"])
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(arguments: ["127.0.0.1", "::1"])
-    func a_listening_socket_tells_how_many_connections_wait(host: String) async throws {
+    func the_accept_queue_length_is_reported(host: String) async throws {
         let listener = try ListeningSocket.open(.ip(host, port: 0))
         defer { listener.close() }
         #expect(StreamSocket.waitingConnections(in: listener.descriptor) == 0)

@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 3, 10])
-    func deadlines_beyond_the_horizon_wait_for_their_turn(turns: UInt64) {
+    func deadlines_beyond_the_horizon_do_not_fire_early(turns: UInt64) {
         let wheel = self.wheel()
         let entry = Entry()
         let delay = turns * Self.horizon + 5 * Self.tick
@@ -53,7 +53,7 @@ import Testing
         #expect(entry.reached == [delay + Self.tick])
     }
 
-    @Test func a_deadline_that_moves_away_costs_no_link_and_is_reached_where_it_went() {
+    @Test func a_postponed_deadline_is_not_relinked_and_fires_at_its_new_time() {
         let wheel = self.wheel()
         let entry = Entry()
         wheel.set(entry, now: 0, after: 10 * Self.tick)
@@ -68,7 +68,7 @@ import Testing
         #expect(entry.reached == [20 * Self.tick])
     }
 
-    @Test func a_deadline_that_comes_nearer_is_reached_where_it_came() {
+    @Test func an_earlier_deadline_fires_at_its_new_time() {
         let wheel = self.wheel()
         let entry = Entry()
         wheel.set(entry, now: 0, after: 100 * Self.tick)
@@ -164,7 +164,7 @@ import Testing
         }
     }
 
-    @Test func a_long_pause_reaches_everything_once() {
+    @Test func a_long_stall_fires_each_deadline_once() {
         let wheel = self.wheel()
         let entries = (0..<3_000).map { _ in Entry() }
         for (index, entry) in entries.enumerated() { wheel.set(entry, now: 0, after: UInt64(index) * Self.tick) }

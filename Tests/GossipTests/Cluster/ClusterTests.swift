@@ -15,7 +15,7 @@ import Testing
 
     @Test(arguments: 1...5) func nodes_that_start_together_find_one_another(seed: UInt64) {
         var network = cluster(8, seed: seed, loss: 0.1)
-        let time = network.run(atMost: .seconds(8)) { $0.isWhole && $0.nodes.allSatisfy(\.isJoined) }
+        let time = network.run(atMost: .seconds(8)) { $0.isConverged && $0.nodes.allSatisfy(\.isJoined) }
         #expect(time != nil)
     }
 
@@ -23,13 +23,13 @@ import Testing
     func a_crash_is_known_everywhere_within_five_seconds(sendsLoad: Bool, count: Int) throws {
         for seed in 1...(count == 50 ? 2 : 5) {
             var network = cluster(count, seed: UInt64(seed), loss: 0.02, sendsLoad: sendsLoad)
-            try #require(network.run(atMost: .seconds(10)) { $0.isWhole } != nil)
+            try #require(network.run(atMost: .seconds(10)) { $0.isConverged } != nil)
             network.run(for: .seconds(2))
             network.nodes[2].isUp = false
-            let known = network.run(atMost: .seconds(12)) { $0.isWhole }
+            let known = network.run(atMost: .seconds(12)) { $0.isConverged }
             #expect(known.map { $0 <= .seconds(5) } == true)
             let dead = network.nodes[2].identity
-            for index in network.up { #expect(network.nodes[index].effects.contains(.gone(dead))) }
+            for index in network.up { #expect(network.nodes[index].effects.contains(.memberGone(dead))) }
         }
     }
 
@@ -37,17 +37,17 @@ import Testing
         var worst = Duration.zero
         for seed in 1...3 {
             var network = cluster(30, seed: UInt64(seed))
-            try #require(network.run(atMost: .seconds(10)) { $0.isWhole } != nil)
+            try #require(network.run(atMost: .seconds(10)) { $0.isConverged } != nil)
             network.run(for: .seconds(2))
             for index in 2..<10 { network.nodes[index].isUp = false }
-            let known = network.run(atMost: .seconds(20)) { $0.isWhole }
+            let known = network.run(atMost: .seconds(20)) { $0.isConverged }
             worst = max(worst, known ?? .seconds(99))
         }
         print("figure: 8 of 30 crash at once: known everywhere after", worst)
         #expect(worst <= .seconds(8))
     }
 
-    @Test(arguments: [true, false]) func loss_of_a_tenth_kills_nobody(sendsLoad: Bool) {
+    @Test(arguments: [true, false]) func ten_percent_loss_causes_no_false_deaths(sendsLoad: Bool) {
         for count in [2, 3, 10] {
             for seed in 1...4 {
                 var network = cluster(count, seed: UInt64(seed), loss: 0.1, sendsLoad: sendsLoad)
@@ -56,7 +56,7 @@ import Testing
                 for node in network.nodes {
                     #expect(!node.notes.contains { if case .memberDead = $0 { true } else { false } })
                 }
-                #expect(network.isWhole)
+                #expect(network.isConverged)
             }
         }
     }
@@ -64,12 +64,12 @@ import Testing
     @Test func a_node_that_crashes_and_restarts_at_once_is_back_with_its_new_epoch() {
         for seed in 1...4 {
             var network = cluster(10, seed: UInt64(seed), loss: 0.1)
-            _ = network.run(atMost: .seconds(10)) { $0.isWhole }
+            _ = network.run(atMost: .seconds(10)) { $0.isConverged }
             for turn in 0..<4 {
                 network.nodes[network.nodes.count - 1].isUp = false
                 network.run(for: .milliseconds(200 + 2_000 * turn))
                 network.add("n9", seeds: [0, 1], at: 9)
-                let time = network.run(atMost: .seconds(5)) { $0.isWhole }
+                let time = network.run(atMost: .seconds(5)) { $0.isConverged }
                 #expect(time != nil)
             }
         }
@@ -86,10 +86,10 @@ import Testing
                 #expect(view?.members.first { $0.identity.name == "n3" }?.isTCPOnly == true)
                 #expect(view?.members.filter(\.isTCPOnly).count == 1)
             }
-            #expect(network.isWhole)
-            network.deliver(.decide(.init(pool: "p", backend: "b", property: .drain), value: 1, expiry: nil), to: 0)
+            #expect(network.isConverged)
+            network.deliver(.setOverride(.init(pool: "p", backend: "b", property: .drain), value: 1, expiry: nil), to: 0)
             network.run(for: .seconds(20))
-            #expect(network.nodes[3].view?.decisions.count == 1)
+            #expect(network.nodes[3].view?.overrides.count == 1)
             for node in network.nodes {
                 for note in node.notes {
                     if case .memberSuspect = note { Issue.record("\(note)") }
@@ -99,21 +99,21 @@ import Testing
         }
     }
 
-    @Test func two_that_cannot_reach_each_other_do_not_kill_each_other() {
+    @Test func partial_partition_causes_no_false_deaths() {
         for seed in 1...3 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             network.isUDPBlocked = { ($0, $1) == (1, 2) || ($0, $1) == (2, 1) }
             network.isTCPBlocked = network.isUDPBlocked
             for index in 0..<5 { network.add("n\(index)", seeds: [0]) }
             network.run(for: .seconds(40))
-            #expect(network.isWhole)
+            #expect(network.isConverged)
             for node in network.nodes {
                 #expect(!node.notes.contains { if case .memberDead = $0 { true } else { false } })
             }
         }
     }
 
-    @Test func counts_of_the_dead_vanish_and_a_restarted_one_begins_anew() {
+    @Test func dead_member_counts_are_dropped_and_reset_on_restart() {
         var network = cluster(4, seed: 3)
         let key = BackendKey(rawValue: 1)
         network.nodes[2].report = LoadReport(counts: [.init(key: key, inFlight: 7)], inFlight: 7)
@@ -129,16 +129,16 @@ import Testing
         for index in [0, 1, 3] { #expect(network.nodes[index].loads[network.nodes[4].identity]?[key] == 2) }
     }
 
-    @Test func a_joiner_has_everyones_opinions_when_it_is_joined() {
+    @Test func joining_node_receives_all_health_reports() {
         var network = cluster(5, seed: 8)
         for index in 0..<5 {
-            let opinion = HealthReport(
+            let healthReport = HealthReport(
                 key: BackendKey(rawValue: UInt64(index)),
                 isUp: index != 2,
                 streak: 4,
                 ageMilliseconds: 50
             )
-            network.deliver(.opinions([opinion]), to: index)
+            network.deliver(.healthReports([healthReport]), to: index)
         }
         network.run(for: .seconds(2))
         network.loadInterval = nil
@@ -147,7 +147,7 @@ import Testing
         let time = network.run(atMost: .seconds(2)) { $0.nodes[joiner].isJoined }
         #expect(time != nil)
         for index in 0..<5 {
-            let held = network.nodes[joiner].opinions[network.nodes[index].identity] ?? [:]
+            let held = network.nodes[joiner].healthReports[network.nodes[index].identity] ?? [:]
             #expect(held[BackendKey(rawValue: UInt64(index))]?.isUp == (index != 2))
         }
     }

@@ -9,12 +9,12 @@ import Testing
         incarnation: 300,
         state: .dead,
         address: GossipTestNetwork.address(3),
-        facts: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: true),
+        metadata: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: true),
         accuser: 0xDEAD_BEEF_0123_4567,
         ageSeconds: 70_000
     )
 
-    @Test(arguments: MemberState.allCases) func a_record_comes_back_as_it_was(state: MemberState) {
+    @Test(arguments: MemberState.allCases) func member_record_round_trips(state: MemberState) {
         var record = record
         record.state = state
         #expect(DecodedGossipMessage.all(.payload { $0.member(record) }) == [.member(record)])
@@ -24,7 +24,7 @@ import Testing
         var record = record
         let long = String(repeating: "n", count: 255)
         record.identity.name = long
-        record.facts = MemberMetadata(host: long, instance: .max, zone: long, version: String(repeating: "v", count: 64))
+        record.metadata = MemberMetadata(host: long, instance: .max, zone: long, version: String(repeating: "v", count: 64))
         record.incarnation = PayloadFormat.accusedIncarnationMax
         let ping = Ping(sequence: .max, target: Ping.Target(nameHash: .max, epoch: .max))
         var writer = PayloadWriter(limit: GossipSettings().payloadMax)
@@ -34,7 +34,7 @@ import Testing
         #expect(DecodedGossipMessage.all(writer.bytes) == [.ping(ping), .member(record)])
     }
 
-    @Test func an_ipv6_address_comes_back_without_its_interface() throws {
+    @Test func ipv6_address_round_trips_without_scope() throws {
         var bytes = [UInt8](repeating: 0, count: 16)
         (bytes[0], bytes[1], bytes[15]) = (0xFE, 0x80, 1)
         var record = record
@@ -43,42 +43,42 @@ import Testing
         #expect(read?.address == PeerAddress(bytes: bytes, port: 1))
     }
 
-    @Test func small_messages_come_back_as_they_were() {
+    @Test func small_messages_round_trip() {
         let ping = Ping(sequence: 1 << 40, target: Ping.Target(nameHash: 5, epoch: 6), wantsRecord: true)
         let request = PingRequest(sequence: 9, target: ping.target, waitMilliseconds: 250)
         let digest = Digest(members: 1, overrides: .max)
         let payload = [UInt8].payload { writer in
             writer.ping(ping)
-            writer.answer(.ack, sequence: 7)
-            writer.answer(.nack, sequence: 8)
+            writer.response(.ack, sequence: 7)
+            writer.response(.nack, sequence: 8)
             writer.pingRequest(request)
-            writer.digest(digest, isAnswer: true)
+            writer.digest(digest, isResponse: true)
             writer.streamPing(ping.target)
             writer.flags(.stateRequest, 5)
         }
         #expect(
             DecodedGossipMessage.all(payload) == [
-                .ping(ping), .ack(7), .nack(8), .pingRequest(request), .digest(digest, isAnswer: true),
-                .streamPing(ping.target), .stateRequest([.members, .opinions]),
+                .ping(ping), .ack(7), .nack(8), .pingRequest(request), .digest(digest, isResponse: true),
+                .streamPing(ping.target), .stateRequest([.members, .healthReports]),
             ]
         )
     }
 
     @Test(arguments: [nil, 0, 256] as [UInt32?], [nil, 1_800_000_000_000] as [UInt64?])
-    func a_decision_comes_back_as_it_was(value: UInt32?, expiry: UInt64?) {
+    func override_round_trips(value: UInt32?, expiry: UInt64?) {
         for property in [.weight, .drain] as [BackendOverride.Property] {
-            let decision = BackendOverride(
+            let backendOverride = BackendOverride(
                 subject: .init(pool: "p", backend: "b:1", property: property),
                 value: value,
                 time: HybridTime(milliseconds: 1_700_000_000_000, counter: 3),
                 origin: "lb-1",
                 expiry: expiry
             )
-            #expect(DecodedGossipMessage.all(.payload { $0.override(decision) }) == [.override(decision)])
+            #expect(DecodedGossipMessage.all(.payload { $0.override(backendOverride) }) == [.override(backendOverride)])
         }
     }
 
-    @Test func load_comes_back_as_it_was() {
+    @Test func load_round_trips() {
         let report = LoadReport(
             counts: [
                 .init(key: BackendKey(rawValue: .max), inFlight: .max), .init(key: .init(rawValue: 0), inFlight: 0),
@@ -88,42 +88,42 @@ import Testing
             connections: 6,
             accepted: .max
         )
-        let opinion = HealthReport(key: BackendKey(rawValue: 8), isUp: true, streak: .max, ageMilliseconds: .max)
-        let part = LoadMessage(sequence: 77, wantsRelay: true, report: report, opinions: [opinion])
+        let healthReport = HealthReport(key: BackendKey(rawValue: 8), isUp: true, streak: .max, ageMilliseconds: .max)
+        let part = LoadMessage(sequence: 77, wantsRelay: true, report: report, healthReports: [healthReport])
         #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
         let owner = MemberIdentity(name: "x", epoch: 1)
-        #expect(DecodedGossipMessage.all(.payload { _ = $0.opinions([opinion], of: owner) }) == [.opinions(owner, [opinion])])
+        #expect(DecodedGossipMessage.all(.payload { _ = $0.healthReports([healthReport], of: owner) }) == [.healthReports(owner, [healthReport])])
     }
 
     @Test func a_message_that_does_not_fit_is_left_out_whole() {
         var writer = PayloadWriter(limit: 40)
-        writer.answer(.ack, sequence: 1)
+        writer.response(.ack, sequence: 1)
         let before = writer.bytes
         let isIn = writer.member(record)
         #expect(!isIn)
         #expect(writer.bytes == before)
-        writer.answer(.nack, sequence: 2)
+        writer.response(.nack, sequence: 2)
         #expect(DecodedGossipMessage.all(writer.bytes) == [.ack(1), .nack(2)])
     }
 
     @Test func hundreds_of_messages_fit_into_one_payload() {
         let payload = [UInt8].payload { writer in
-            for sequence in 0..<1_000 { writer.answer(.ack, sequence: UInt64(sequence)) }
+            for sequence in 0..<1_000 { writer.response(.ack, sequence: UInt64(sequence)) }
         }
         #expect(DecodedGossipMessage.all(payload) == (0..<1_000).map { .ack(UInt64($0)) })
     }
 
     @Test func unknown_kinds_are_skipped_by_their_length() {
         var payload: [UInt8] = [PayloadFormat.version, 200, 3, 1, 2, 3]
-        payload += [UInt8].payload { $0.answer(.ack, sequence: 4) }.dropFirst()
+        payload += [UInt8].payload { $0.response(.ack, sequence: 4) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.unreadable(200), .ack(4)])
     }
 
-    @Test func what_a_newer_version_appends_to_a_message_is_skipped() {
-        var payload = [UInt8].payload { $0.answer(.ack, sequence: 4) }
+    @Test func unknown_trailing_fields_are_skipped() {
+        var payload = [UInt8].payload { $0.response(.ack, sequence: 4) }
         payload[2] += 2
         payload += [9, 9]
-        payload += [UInt8].payload { $0.answer(.nack, sequence: 5) }.dropFirst()
+        payload += [UInt8].payload { $0.response(.nack, sequence: 5) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.ack(4), .nack(5)])
     }
 
@@ -141,20 +141,20 @@ import Testing
 
     @Test(arguments: 1...600) func padding_fills_up_to_the_size(size: Int) {
         var writer = PayloadWriter(limit: 1_100)
-        writer.answer(.ack, sequence: 1)
+        writer.response(.ack, sequence: 1)
         writer.pad(to: size)
         #expect(writer.bytes.count <= max(size, 4) && writer.bytes.count >= min(size, max(4, size - 2)))
         #expect(DecodedGossipMessage.all(writer.bytes).first == .ack(1))
     }
 
     @Test(arguments: [0, 1, 127, 128, 16_383, 16_384, UInt64(UInt32.max), .max - 1, .max])
-    func whole_numbers_take_as_many_bytes_as_said(value: UInt64) {
-        let payload = [UInt8].payload { $0.answer(.ack, sequence: value) }
+    func varint_size_matches_encoding(value: UInt64) {
+        let payload = [UInt8].payload { $0.response(.ack, sequence: value) }
         #expect(payload.count == 3 + PayloadWriter.size(of: value))
         #expect(DecodedGossipMessage.all(payload) == [.ack(value)])
     }
 
-    @Test func numbers_of_more_than_64_bits_and_lying_lengths_are_refused() {
+    @Test func overlong_varints_and_false_lengths_are_rejected() {
         let long = [PayloadFormat.version, 2, 11] + [UInt8](repeating: 0xFF, count: 10) + [1]
         #expect(DecodedGossipMessage.all(long) == [.unreadable(2)])
         var reader = PayloadReader([PayloadFormat.version, 2, 5, 1])
@@ -170,7 +170,7 @@ import Testing
         #expect(DecodedGossipMessage.all(lying) == [.unreadable(MessageKind.load.rawValue)])
     }
 
-    @Test func names_are_cut_and_text_must_be_text() {
+    @Test func names_are_truncated_and_must_be_utf8() {
         let long = [UInt8].payload {
             $0.override(
                 BackendOverride(
@@ -181,7 +181,7 @@ import Testing
                 )
             )
         }
-        #expect(DecodedGossipMessage.all(long).first?.decision?.subject.pool == String(repeating: "é", count: 127))
+        #expect(DecodedGossipMessage.all(long).first?.backendOverride?.subject.pool == String(repeating: "é", count: 127))
         var broken = [UInt8].payload { $0.member(record) }
         let name = broken.firstIndex(of: UInt8(ascii: "l")) ?? 0
         broken[name] = 0xFF

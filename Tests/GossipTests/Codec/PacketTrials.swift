@@ -23,20 +23,20 @@ import Testing
             LoadMessage(
                 sequence: 4,
                 report: LoadReport(counts: [.init(key: BackendKey(rawValue: 9), inFlight: 3)], inFlight: 3),
-                opinions: [HealthReport(key: BackendKey(rawValue: 9), isUp: true, streak: 3, ageMilliseconds: 8)]
+                healthReports: [HealthReport(key: BackendKey(rawValue: 9), isUp: true, streak: 3, ageMilliseconds: 8)]
             )
         )
-        writer.digest(Digest(members: 1, overrides: 2), isAnswer: false)
+        writer.digest(Digest(members: 1, overrides: 2), isResponse: false)
         writer.pingRequest(PingRequest(sequence: 8, target: GossipHarness.target(2), waitMilliseconds: 100))
         writer.streamPing(GossipHarness.ownTarget)
         writer.flags(.stateRequest, 7)
-        _ = writer.opinions(
+        _ = writer.healthReports(
             [HealthReport(key: BackendKey(rawValue: 9), isUp: false, streak: 1, ageMilliseconds: 2)],
             of: GossipHarness.identity(2)
         )
         writer.pathRequest(ConnectivityRequest(survey: 3, names: [GossipHarness.target(1).nameHash, 9]))
-        writer.pathAnswer(
-            ConnectivityResponse(isOver: true, entries: [.init(name: 9, result: ConnectivityResult(udp: true, tcp: false))])
+        writer.pathResponse(
+            ConnectivityResponse(isFinished: true, entries: [.init(name: 9, result: ConnectivityResult(udp: true, tcp: false))])
         )
     }
 
@@ -49,32 +49,32 @@ import Testing
     /// Re-encodes a message.
     ///
     /// Returns false for kinds that only the machine can write.
-    private static func write(_ said: DecodedGossipMessage, _ writer: inout PayloadWriter) -> Bool {
-        switch said {
+    private static func write(_ messages: DecodedGossipMessage, _ writer: inout PayloadWriter) -> Bool {
+        switch messages {
         case .ping(let ping): writer.ping(ping)
-        case .ack(let sequence): writer.answer(.ack, sequence: sequence)
-        case .nack(let sequence): writer.answer(.nack, sequence: sequence)
+        case .ack(let sequence): writer.response(.ack, sequence: sequence)
+        case .nack(let sequence): writer.response(.nack, sequence: sequence)
         case .pingRequest(let request): writer.pingRequest(request)
         case .member(let record): writer.member(record)
-        case .override(let decision): writer.override(decision)
+        case .override(let backendOverride): writer.override(backendOverride)
         case .load(let part): writer.load(part)
-        case .digest(let digest, let isAnswer): writer.digest(digest, isAnswer: isAnswer)
+        case .digest(let digest, let isResponse): writer.digest(digest, isResponse: isResponse)
         case .streamPing(let target): writer.streamPing(target)
-        case .opinions(let owner, let opinions): _ = writer.opinions(opinions, of: owner)
+        case .healthReports(let owner, let healthReports): _ = writer.healthReports(healthReports, of: owner)
         case .pathRequest(let request): writer.pathRequest(request)
-        case .pathAnswer(let answer): writer.pathAnswer(answer)
+        case .pathResponse(let response): writer.pathResponse(response)
         default: return false
         }
         return true
     }
 
-    @Test func what_is_read_is_written_and_read_alike() async throws {
+    @Test func decoded_messages_round_trip() async throws {
         var readable = 0
-        try await tryInputs(15_000) { maker in
+        try await checkProperty(15_000) { maker in
             let payload = Self.payload(&maker)
-            let said = DecodedGossipMessage.all(payload)
-            try #require(said.count <= payload.count)
-            for message in said {
+            let messages = DecodedGossipMessage.all(payload)
+            try #require(messages.count <= payload.count)
+            for message in messages {
                 var writer = PayloadWriter(limit: 1 << 20)
                 guard Self.write(message, &writer) else { continue }
                 readable += 1
@@ -84,37 +84,37 @@ import Testing
         #expect(readable > 10_000)
     }
 
-    @Test func a_machine_stays_itself_whatever_comes() async throws {
-        try await tryInputs(150) { maker in
-            var script = GossipHarness.running(3, seeds: [GossipHarness.address(40)], seed: maker.next())
+    @Test func machine_keeps_its_identity_on_any_input() async throws {
+        try await checkProperty(150) { maker in
+            var harness = GossipHarness.running(3, seeds: [GossipHarness.address(40)], seed: maker.next())
             for round in 0..<100 {
                 let payload = Self.payload(&maker)
                 let index = 1 + maker.below(5)
                 let identity = GossipHarness.identity(index)
                 switch maker.below(4) {
                 case 0:
-                    let (answer, effects) = script.machine.answer(
-                        now: script.moment,
+                    let (response, effects) = harness.machine.respond(
+                        now: harness.moment,
                         request: payload,
                         sender: identity
                     )
-                    try #require((answer?.count ?? 0) < 1 << 20 && effects.count < 64)
+                    try #require((response?.count ?? 0) < 1 << 20 && effects.count < 64)
                 case 1:
                     let id = UInt64(maker.below(8))
-                    script.step(.exchangeEnded(id: id, answer: payload, sender: identity))
+                    harness.step(.exchangeEnded(id: id, response: payload, sender: identity))
                 default:
-                    let effects = script.step(
+                    let effects = harness.step(
                         .packet(payload: payload, sender: identity, source: GossipHarness.address(index))
                     )
                     try #require(effects.sizes.allSatisfy { $0 <= GossipSettings().payloadMax })
                     try #require(effects.count < 64)
                 }
-                script.done = []
-                if round.isMultiple(of: 50) { script.pass(.milliseconds(100)) }
+                harness.recorded = []
+                if round.isMultiple(of: 50) { harness.advance(.milliseconds(100)) }
             }
-            try #require(script.machine.table.count <= GossipSettings().membersMax)
-            try #require(script.machine.table.entries[0].identity == GossipHarness.own)
-            try #require(script.machine.news.count <= 512)
+            try #require(harness.machine.table.count <= GossipSettings().membersMax)
+            try #require(harness.machine.table.entries[0].identity == GossipHarness.own)
+            try #require(harness.machine.updates.count <= 512)
         }
     }
 }

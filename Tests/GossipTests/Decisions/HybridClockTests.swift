@@ -3,7 +3,7 @@ import Testing
 @testable import Gossip
 
 @Suite struct HybridClockTests {
-    @Test func moments_only_go_forward() {
+    @Test func timestamps_are_monotonic() {
         var clock = HybridClock()
         var last = HybridTime(milliseconds: 0)
         for wall in [100, 100, 100, 90, 5, 101, 100, UInt64.max, 7] as [UInt64] {
@@ -25,12 +25,12 @@ import Testing
         #expect(clock.next(wall: 6, after: last).milliseconds == .max)
     }
 
-    @Test func what_others_say_is_taken_in_up_to_an_hour_ahead() {
+    @Test func remote_timestamps_are_accepted_up_to_an_hour_ahead() {
         var clock = HybridClock()
-        let isTaken = clock.see(HybridTime(milliseconds: 3_600_005), wall: 5)
+        let isTaken = clock.observe(HybridTime(milliseconds: 3_600_005), wall: 5)
         #expect(isTaken)
         #expect(clock.next(wall: 6, after: nil) == HybridTime(milliseconds: 3_600_005, counter: 1))
-        let isTakenBeyond = clock.see(HybridTime(milliseconds: 3_600_100), wall: 6)
+        let isTakenBeyond = clock.observe(HybridTime(milliseconds: 3_600_100), wall: 6)
         #expect(!isTakenBeyond)
         #expect(clock.next(wall: 6, after: nil) == HybridTime(milliseconds: 3_600_005, counter: 2))
     }

@@ -10,57 +10,57 @@ import Testing
         .payload { $0.ping(Ping(sequence: 1, target: .anyone, wantsRecord: true)) },
         .payload { $0.ping(Ping(sequence: 1, target: GossipHarness.ownTarget)) },
         .payload { $0.ping(Ping(sequence: 1, target: GossipHarness.target(1), wantsRecord: true)) },
-        .payload { $0.digest(Digest(members: 1, overrides: 1), isAnswer: false) },
+        .payload { $0.digest(Digest(members: 1, overrides: 1), isResponse: false) },
         .payload { $0.load(LoadMessage(sequence: 1)) },
         .payload { $0.member(GossipHarness.record(30)) },
         .payload { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) },
         .payload { $0.pingRequest(PingRequest(sequence: 5, target: GossipHarness.target(2), waitMilliseconds: 50)) },
-        .payload { $0.answer(.ack, sequence: 1) },
+        .payload { $0.response(.ack, sequence: 1) },
         [PayloadFormat.version],
         [],
         .payload { $0.pad(to: 40) },
     ]
 
     @Test(arguments: questions.indices, [1, 2, 30])
-    func an_answer_to_where_nobody_is_known_is_not_longer_than_the_question(question: Int, sender: Int) {
-        var script = GossipHarness.running(3)
+    func response_to_unknown_address_is_no_larger_than_request(question: Int, sender: Int) {
+        var harness = GossipHarness.running(3)
         // Queue enough updates to fill any packet.
-        for index in 40..<60 { script.hear(3) { $0.member(GossipHarness.record(index)) } }
-        script.pass(.milliseconds(5))
-        script.done = []
+        for index in 40..<60 { harness.deliver(3) { $0.member(GossipHarness.record(index)) } }
+        harness.advance(.milliseconds(5))
+        harness.recorded = []
         let payload = Self.questions[question]
         let identity = GossipHarness.identity(sender)
-        script.step(.packet(payload: payload, sender: identity, source: Self.victim))
-        for ping in script.done.sent(to: 2).compactMap(\.ping) where sender != 2 {
-            script.hear(2) { $0.answer(.ack, sequence: ping.sequence) }
+        harness.step(.packet(payload: payload, sender: identity, source: Self.victim))
+        for ping in harness.recorded.sent(to: 2).compactMap(\.ping) where sender != 2 {
+            harness.deliver(2) { $0.response(.ack, sequence: ping.sequence) }
         }
-        let answered = script.done.reduce(0) { total, effect in
-            if case .send(let answer, Self.victim) = effect { total + answer.count } else { total }
+        let answered = harness.recorded.reduce(0) { total, effect in
+            if case .send(let response, Self.victim) = effect { total + response.count } else { total }
         }
         #expect(answered <= payload.count)
     }
 
-    @Test func a_member_at_its_own_place_gets_the_news_too() {
-        var script = GossipHarness.running(2)
-        for index in 40..<60 { script.hear(2) { $0.member(GossipHarness.record(index)) } }
-        let effects = script.hear(1) { $0.ping(Ping(sequence: 1, target: GossipHarness.ownTarget)) }
+    @Test func known_address_also_gets_updates() {
+        var harness = GossipHarness.running(2)
+        for index in 40..<60 { harness.deliver(2) { $0.member(GossipHarness.record(index)) } }
+        let effects = harness.deliver(1) { $0.ping(Ping(sequence: 1, target: GossipHarness.ownTarget)) }
         #expect((effects.sizes.first ?? 0) > 500)
     }
 
-    @Test func answers_go_to_where_the_packet_came_from() {
-        var script = GossipHarness.running(1)
-        let effects = script.hear(1, from: Self.victim) { $0.ping(Ping(sequence: 6, target: GossipHarness.ownTarget)) }
+    @Test func responses_go_to_the_source_address() {
+        var harness = GossipHarness.running(1)
+        let effects = harness.deliver(1, from: Self.victim) { $0.ping(Ping(sequence: 6, target: GossipHarness.ownTarget)) }
         #expect(effects.sent(to: Self.victim) == [.ack(6)])
     }
 
-    @Test func strangers_are_asked_who_they_are_at_a_bounded_rate() {
-        var script = GossipHarness.running(1)
+    @Test func record_requests_to_unknown_senders_are_rate_limited() {
+        var harness = GossipHarness.running(1)
         for index in 0..<2_000 {
-            script.hear(300 + index) { writer in
+            harness.deliver(300 + index) { writer in
                 writer.load(LoadMessage(sequence: 1))
                 writer.pad(to: 200)
             }
         }
-        #expect(script.done.addressees.count <= 16)
+        #expect(harness.recorded.destinations.count <= 16)
     }
 }

@@ -17,8 +17,8 @@ struct BucketUseTests {
     }
 
     @Test("bucket usage round-trips with and without health reports", arguments: [0, 3], [nil, 70] as [UInt32?])
-    func roundTrip(opinions: Int, upFor: UInt32?) {
-        let opinions = (0..<opinions).map {
+    func roundTrip(healthReports: Int, upFor: UInt32?) {
+        let healthReports = (0..<healthReports).map {
             HealthReport(
                 key: .init(rawValue: UInt64($0)),
                 isUp: true,
@@ -28,7 +28,7 @@ struct BucketUseTests {
             )
         }
         let most = [LoadReport.BucketUse(key: BucketKey(rawValue: .max), microseconds: .max)]
-        let part = LoadMessage(sequence: 3, report: self.report(self.uses(5) + most), opinions: opinions)
+        let part = LoadMessage(sequence: 3, report: self.report(self.uses(5) + most), healthReports: healthReports)
         #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
     }
 
@@ -46,22 +46,22 @@ struct BucketUseTests {
 
     @Test("each use is sent once to every member")
     func once() {
-        var script = GossipHarness.running(2)
-        let effects = script.step(.load(self.report(self.uses(7))))
+        var harness = GossipHarness.running(2)
+        let effects = harness.step(.load(self.report(self.uses(7))))
         for member in 1...2 {
             #expect(effects.sent(to: member).compactMap(\.load).flatMap(\.report.bucketUses) == self.uses(7))
         }
         // Sending health reports may resend the previous load.
-        script.now += .seconds(2)
-        let opinion = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
-        let later = script.step(.opinions([opinion])).sent(to: 1).compactMap(\.load)
+        harness.now += .seconds(2)
+        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
+        let later = harness.step(.healthReports([healthReport])).sent(to: 1).compactMap(\.load)
         #expect(!later.isEmpty && later.allSatisfy { $0.report.bucketUses.isEmpty })
     }
 
     @Test("balancing data takes priority, and packets stay within the size limit")
     func order() {
-        var script = GossipHarness.running(1)
-        let effects = script.step(.load(self.report(self.uses(64), backends: 200)))
+        var harness = GossipHarness.running(1)
+        let effects = harness.step(.load(self.report(self.uses(64), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
         #expect(parts.first?.report.counts.isEmpty == false && parts.first?.report.bucketUses.isEmpty == true)
         #expect(parts.flatMap(\.report.bucketUses) == self.uses(64))

@@ -5,7 +5,7 @@ import Testing
 @Suite("Connection counts of clients near a limit")
 struct ClientCountTests {
     private func counts(_ total: Int, count: UInt32 = 9) -> [LoadReport.ClientCount] {
-        (0..<total).map { .init(key: ClientCountKey(rawValue: UInt64($0)), count: count, asks: $0.isMultiple(of: 2)) }
+        (0..<total).map { .init(key: ClientCountKey(rawValue: UInt64($0)), count: count, wantsCounts: $0.isMultiple(of: 2)) }
     }
 
     private func report(_ counts: [LoadReport.ClientCount], uses: Int = 0, backends: Int = 1) -> LoadReport {
@@ -18,12 +18,12 @@ struct ClientCountTests {
     }
 
     @Test("client counts round-trip with and without the preceding fields", arguments: [0, 3], [0, 2])
-    func roundTrip(opinions: Int, uses: Int) {
-        let opinions = (0..<opinions).map {
+    func roundTrip(healthReports: Int, uses: Int) {
+        let healthReports = (0..<healthReports).map {
             HealthReport(key: .init(rawValue: UInt64($0)), isUp: true, streak: 2, ageMilliseconds: 40)
         }
-        let most = [LoadReport.ClientCount(key: ClientCountKey(rawValue: .max), count: .max, asks: true)]
-        let part = LoadMessage(sequence: 3, report: self.report(self.counts(5) + most, uses: uses), opinions: opinions)
+        let most = [LoadReport.ClientCount(key: ClientCountKey(rawValue: .max), count: .max, wantsCounts: true)]
+        let part = LoadMessage(sequence: 3, report: self.report(self.counts(5) + most, uses: uses), healthReports: healthReports)
         #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
     }
 
@@ -40,16 +40,16 @@ struct ClientCountTests {
     }
 
     @Test("a removed client is sent as 0, and packets stay within the size limit")
-    func farewell() {
-        var script = GossipHarness.running(1)
-        let effects = script.step(.load(self.report(self.counts(90), backends: 200)))
+    func removedClient() {
+        var harness = GossipHarness.running(1)
+        let effects = harness.step(.load(self.report(self.counts(90), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
         #expect(Set(parts.flatMap(\.report.clientCounts).map(\.key.rawValue)).count == 90)
         #expect(parts.flatMap(\.report.counts).count == 200)
         #expect(effects.sizes.allSatisfy { $0 <= 1_100 })
-        script.now += .milliseconds(100)
-        let later = script.step(.load(self.report([], backends: 200))).sent(to: 1).compactMap(\.load)
+        harness.now += .milliseconds(100)
+        let later = harness.step(.load(self.report([], backends: 200))).sent(to: 1).compactMap(\.load)
         let told = later.flatMap(\.report.clientCounts)
-        #expect(told.count == 90 && told.allSatisfy { $0.count == 0 && !$0.asks })
+        #expect(told.count == 90 && told.allSatisfy { $0.count == 0 && !$0.wantsCounts })
     }
 }

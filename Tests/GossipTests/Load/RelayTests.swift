@@ -7,9 +7,9 @@ import Testing
 /// Load relaying in clusters too large for a full mesh.
 @Suite struct RelayTests {
     @Test func segments_are_about_the_square_root_and_relays_rotate() {
-        let script = GossipHarness.running(99)
+        let harness = GossipHarness.running(99)
         var plan = RelayPlan()
-        plan.update(script.machine.table)
+        plan.update(harness.machine.table)
         #expect(plan.neighbours.count == 9)
         var relays: Set<Int> = []
         for tick in 0..<10 {
@@ -21,40 +21,40 @@ import Testing
     }
 
     @Test func up_to_the_limit_of_the_mesh_nothing_is_relayed() {
-        var script = GossipHarness.running(63)
-        let effects = script.step(.load(LoadReport(inFlight: 1)))
-        #expect(effects.addressees.count == 63)
-        script.hear(64) { $0.member(GossipHarness.record(64)) }
-        let relayed = script.step(.load(LoadReport(inFlight: 1)))
-        #expect(relayed.said.compactMap(\.load).count <= 9)
-        #expect(relayed.said.compactMap(\.load).allSatisfy { $0.wantsRelay })
+        var harness = GossipHarness.running(63)
+        let effects = harness.step(.load(LoadReport(inFlight: 1)))
+        #expect(effects.destinations.count == 63)
+        harness.deliver(64) { $0.member(GossipHarness.record(64)) }
+        let relayed = harness.step(.load(LoadReport(inFlight: 1)))
+        #expect(relayed.messages.compactMap(\.load).count <= 9)
+        #expect(relayed.messages.compactMap(\.load).allSatisfy { $0.wantsRelay })
     }
 
-    @Test func a_relay_hands_on_with_its_next_tick_what_it_got_once() {
-        var script = GossipHarness.running(80)
+    @Test func relay_forwards_each_report_once_on_its_next_tick() {
+        var harness = GossipHarness.running(80)
         let part = LoadMessage(
             sequence: 3,
             wantsRelay: true,
             report: LoadReport(counts: [.init(key: BackendKey(rawValue: 5), inFlight: 6)], inFlight: 6)
         )
         for index in 1...4 {
-            let effects = script.hear(index) { $0.load(part) }
+            let effects = harness.deliver(index) { $0.load(part) }
             #expect(effects.loads.map(\.from) == [GossipHarness.identity(index)])
-            #expect(effects.addressees == [])
+            #expect(effects.destinations == [])
         }
-        let effects = script.step(.load(LoadReport()))
-        let handed = effects.said.filter { if case .relayedLoad = $0 { true } else { false } }
-        let neighbours = script.machine.relayPlan.neighbours
+        let effects = harness.step(.load(LoadReport()))
+        let handed = effects.messages.filter { if case .relayedLoad = $0 { true } else { false } }
+        let neighbours = harness.machine.relayPlan.neighbours
         let copies = handed.filter { if case .relayedLoad(GossipHarness.identity(2), part) = $0 { true } else { false } }
         #expect(copies.count == neighbours.count)
         // All four in one packet for each neighbour.
-        #expect(effects.addressees.count <= 9 + neighbours.count)
-        let again = script.step(.load(LoadReport()))
-        #expect(!again.said.contains(.relayedLoad(GossipHarness.identity(2), part)))
+        #expect(effects.destinations.count <= 9 + neighbours.count)
+        let again = harness.step(.load(LoadReport()))
+        #expect(!again.messages.contains(.relayedLoad(GossipHarness.identity(2), part)))
         // Relayed load is not relayed again.
-        script.hear(9) { $0.relayedLoad(origin: GossipHarness.identity(30), body: body(of: part)) }
-        let third = script.step(.load(LoadReport()))
-        #expect(!third.said.contains { if case .relayedLoad(GossipHarness.identity(30), _) = $0 { true } else { false } })
+        harness.deliver(9) { $0.relayedLoad(origin: GossipHarness.identity(30), body: body(of: part)) }
+        let third = harness.step(.load(LoadReport()))
+        #expect(!third.messages.contains { if case .relayedLoad(GossipHarness.identity(30), _) = $0 { true } else { false } })
     }
 
     private func body(of part: LoadMessage) -> [UInt8] {
@@ -63,24 +63,24 @@ import Testing
         return reader?.body ?? []
     }
 
-    @Test func relayed_load_keeps_its_owner_and_order_and_is_no_sign_of_life_of_it() {
-        var script = GossipHarness.running(3)
-        let slot = script.machine.table.slot(of: "m3") ?? 0
-        let heard = script.machine.table.entries[slot].lastHeard
-        script.pass(.milliseconds(100))
+    @Test func relayed_load_keeps_origin_and_order_but_does_not_prove_liveness() {
+        var harness = GossipHarness.running(3)
+        let slot = harness.machine.table.slot(of: "m3") ?? 0
+        let heard = harness.machine.table.entries[slot].lastHeard
+        harness.advance(.milliseconds(100))
         func relayed(_ sequence: UInt64, of index: Int) -> [GossipEffect] {
             let part = LoadMessage(sequence: sequence, wantsRelay: true, report: LoadReport(inFlight: 4))
-            return script.hear(1) { $0.relayedLoad(origin: GossipHarness.identity(index), body: body(of: part)) }
+            return harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.identity(index), body: body(of: part)) }
         }
         #expect(relayed(5, of: 3).loads.map(\.from) == [GossipHarness.identity(3)])
         #expect(relayed(4, of: 3).loads.isEmpty)
-        #expect(script.machine.table.entries[slot].lastHeard == heard)
+        #expect(harness.machine.table.entries[slot].lastHeard == heard)
         // Load from an unknown member, a departed member or this node is ignored.
         #expect(relayed(9, of: 44).loads.isEmpty)
-        script.hear(1) { $0.member(GossipHarness.record(3, .left, 1)) }
+        harness.deliver(1) { $0.member(GossipHarness.record(3, .left, 1)) }
         #expect(relayed(9, of: 3).loads.isEmpty)
         let own = LoadMessage(sequence: 1, report: LoadReport(inFlight: 4))
-        #expect(script.hear(1) { $0.relayedLoad(origin: GossipHarness.own, body: body(of: own)) }.loads.isEmpty)
+        #expect(harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.own, body: body(of: own)) }.loads.isEmpty)
     }
 
     @Test func a_hundred_members_know_everyones_load_within_ticks_for_far_fewer_packets() {
@@ -88,7 +88,7 @@ import Testing
         for index in 0..<100 { network.add("n\(index)", seeds: [0, 1]) }
         for index in 0..<100 { network.nodes[index].report = report(index, 0) }
         network.run(for: .seconds(4))
-        #expect(network.isWhole)
+        #expect(network.isConverged)
         for index in 0..<100 { network.nodes[index].report = report(index, 1_000) }
         network.packets = 0
         network.bytes = 0

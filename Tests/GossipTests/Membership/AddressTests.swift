@@ -11,7 +11,7 @@ import Testing
         -> MemberRecord
     {
         var record = GossipHarness.record(1, .alive, incarnation)
-        record.others = others
+        record.alternateAddresses = others
         return record
     }
 
@@ -22,42 +22,42 @@ import Testing
     }
 
     /// The destinations of this node's load reports.
-    private func loadAddressees(_ script: inout GossipHarness) -> [PeerAddress] {
-        script.step(.load(LoadReport())).filter { [$0].said.contains { $0.load != nil } }.addressees
+    private func loadAddressees(_ harness: inout GossipHarness) -> [PeerAddress] {
+        harness.step(.load(LoadReport())).filter { [$0].messages.contains { $0.load != nil } }.destinations
     }
 
     @Test func a_node_that_moves_stays_the_same_member_and_tells_all() throws {
-        var script = GossipHarness.running(3)
+        var harness = GossipHarness.running(3)
         let six = try #require(Self.six)
-        let effects = script.step(.addresses([GossipHarness.address(9), six]))
-        let record = script.machine.ownRecord
+        let effects = harness.step(.addresses([GossipHarness.address(9), six]))
+        let record = harness.machine.localRecord
         #expect(record.identity == GossipHarness.own && record.incarnation == 1)
-        #expect(record.address == GossipHarness.address(9) && record.others == [six])
+        #expect(record.address == GossipHarness.address(9) && record.alternateAddresses == [six])
         for index in 1...3 { #expect(effects.sent(to: index) == [.member(record)]) }
         #expect(effects.views.last?.members.last?.address == GossipHarness.address(9))
-        #expect(script.step(.addresses([GossipHarness.address(9), six])) == [])
+        #expect(harness.step(.addresses([GossipHarness.address(9), six])) == [])
     }
 
     @Test func members_follow_the_record_of_a_member_and_not_the_source_of_its_packets() {
-        var script = GossipHarness.running(1)
+        var harness = GossipHarness.running(1)
         for place in [7, 8, 7] {
-            script.hear(1, from: GossipHarness.address(place)) {
+            harness.deliver(1, from: GossipHarness.address(place)) {
                 $0.ping(Ping(sequence: 5, target: GossipHarness.ownTarget))
                 $0.member(GossipHarness.record(1))
             }
-            #expect(loadAddressees(&script) == [GossipHarness.address(1)])
+            #expect(loadAddressees(&harness) == [GossipHarness.address(1)])
         }
         var record = GossipHarness.record(1, .alive, 1)
         record.address = GossipHarness.address(8)
-        script.hear(1, from: GossipHarness.address(7)) { $0.member(record) }
-        #expect(loadAddressees(&script) == [GossipHarness.address(8)])
-        #expect(script.done.gone.isEmpty)
+        harness.deliver(1, from: GossipHarness.address(7)) { $0.member(record) }
+        #expect(loadAddressees(&harness) == [GossipHarness.address(8)])
+        #expect(harness.recorded.gone.isEmpty)
     }
 
-    @Test func a_moved_node_is_found_by_all_though_nobody_hears_its_first_words() throws {
+    @Test func moved_node_is_found_even_if_its_announcement_is_lost() throws {
         var network = GossipTestNetwork(seed: 5)
         for index in 0..<4 { network.add("n\(index)", seeds: [0]) }
-        #expect(network.run(atMost: .seconds(5)) { $0.isWhole } != nil)
+        #expect(network.run(atMost: .seconds(5)) { $0.isConverged } != nil)
         let place = GossipTestNetwork.address(20)
         network.move(3, to: [place])
         network.isUDPBlocked = { $0 == 3 || $1 == 3 }
@@ -77,57 +77,57 @@ import Testing
         versions: IPVersions
     ) throws {
         let six = try #require(Self.six)
-        var script = GossipHarness.running(0, settings: Self.settings(versions))
-        script.hear(1) { $0.member(Self.record()) }
-        #expect(loadAddressees(&script) == [versions == .v6 ? six : GossipHarness.address(1)])
-        let member = script.done.views.last?.members.first
+        var harness = GossipHarness.running(0, settings: Self.settings(versions))
+        harness.deliver(1) { $0.member(Self.record()) }
+        #expect(loadAddressees(&harness) == [versions == .v6 ? six : GossipHarness.address(1)])
+        let member = harness.recorded.views.last?.members.first
         #expect(member?.address == GossipHarness.address(1) && member?.otherAddresses == [six])
     }
 
-    @Test func a_member_that_does_not_answer_at_one_address_is_reached_at_the_other() throws {
+    @Test func a_member_that_does_not_respond_at_one_address_is_reached_at_the_other() throws {
         let six = try #require(Self.six)
-        var script = GossipHarness.running(0)
-        script.hear(1) { $0.member(Self.record()) }
-        let ping = script.pass(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?.ping
+        var harness = GossipHarness.running(0)
+        harness.deliver(1) { $0.member(Self.record()) }
+        let ping = harness.advance(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?.ping
         let sequence = try #require(ping).sequence
-        script.hear(1, from: six) { $0.answer(.ack, sequence: sequence) }
-        #expect(loadAddressees(&script) == [six])
+        harness.deliver(1, from: six) { $0.response(.ack, sequence: sequence) }
+        #expect(loadAddressees(&harness) == [six])
         // The address stays in use while the member advertises it.
-        script.hear(1, from: six) { $0.member(Self.record(1)) }
-        #expect(loadAddressees(&script) == [six])
-        script.hear(1) { $0.member(Self.record(2, others: [])) }
-        #expect(loadAddressees(&script) == [GossipHarness.address(1)])
+        harness.deliver(1, from: six) { $0.member(Self.record(1)) }
+        #expect(loadAddressees(&harness) == [six])
+        harness.deliver(1) { $0.member(Self.record(2, others: [])) }
+        #expect(loadAddressees(&harness) == [GossipHarness.address(1)])
     }
 
-    @Test func where_the_kernel_has_no_way_the_other_address_is_used_at_once() throws {
+    @Test func send_failure_switches_to_the_alternate_address() throws {
         let six = try #require(Self.six)
-        var script = GossipHarness.running(1)
-        script.hear(1) { $0.member(Self.record(1)) }
-        script.step(.sendFailed(to: GossipHarness.address(1)))
-        #expect(loadAddressees(&script) == [six])
+        var harness = GossipHarness.running(1)
+        harness.deliver(1) { $0.member(Self.record(1)) }
+        harness.step(.sendFailed(to: GossipHarness.address(1)))
+        #expect(loadAddressees(&harness) == [six])
     }
 
-    @Test func what_members_of_earlier_releases_leave_out_is_filled_in_and_not_lost() throws {
+    @Test func addresses_dropped_by_older_releases_are_restored() throws {
         let six = try #require(Self.six)
-        var script = GossipHarness.running(2)
+        var harness = GossipHarness.running(2)
         func others() -> [PeerAddress]? {
-            script.machine.table.slot(of: "m1").map { script.machine.table.entries[$0].others }
+            harness.machine.table.slot(of: "m1").map { harness.machine.table.entries[$0].alternateAddresses }
         }
         // The record as an older release forwards it.
-        script.hear(2) { $0.member(Self.record(1, others: nil)) }
+        harness.deliver(2) { $0.member(Self.record(1, others: nil)) }
         #expect(others() == [])
-        let digest = script.machine.digest
-        script.hear(1) { $0.member(Self.record(1)) }
+        let digest = harness.machine.digest
+        harness.deliver(1) { $0.member(Self.record(1)) }
         #expect(others() == [six])
-        #expect(script.machine.digest == digest)
-        script.hear(2) { $0.member(Self.record(1, others: nil)) }
-        script.hear(2) { $0.member(Self.record(2, others: nil)) }
+        #expect(harness.machine.digest == digest)
+        harness.deliver(2) { $0.member(Self.record(1, others: nil)) }
+        harness.deliver(2) { $0.member(Self.record(2, others: nil)) }
         #expect(others() == [six])
-        script.hear(1) { $0.member(Self.record(2, others: [])) }
+        harness.deliver(1) { $0.member(Self.record(2, others: [])) }
         #expect(others() == [])
     }
 
-    @Test func the_other_addresses_follow_what_earlier_releases_read() {
+    @Test func alternate_addresses_follow_the_older_fields() {
         let known = [UInt8].payload { $0.member(Self.record(others: nil)) }
         let whole = [UInt8].payload { $0.member(Self.record()) }
         // Version, kind and length come before the body.

@@ -3,25 +3,25 @@ import Testing
 @testable import Gossip
 
 @Suite struct MemberMetadataTests {
-    @Test func new_facts_are_told_to_all_with_a_higher_counter() {
-        var script = GossipHarness.running(3)
-        let facts = MemberMetadata(host: "h", zone: "z", isReady: true)
-        let effects = script.step(.facts(facts))
-        let record = script.machine.ownRecord
-        #expect(record.facts == facts && record.incarnation == 1)
+    @Test func new_metadata_is_broadcast_with_a_higher_incarnation() {
+        var harness = GossipHarness.running(3)
+        let metadata = MemberMetadata(host: "h", zone: "z", isReady: true)
+        let effects = harness.step(.metadata(metadata))
+        let record = harness.machine.localRecord
+        #expect(record.metadata == metadata && record.incarnation == 1)
         for index in 1...3 { #expect(effects.sent(to: index) == [.member(record)]) }
-        #expect(effects.views.last?.members.last?.facts == facts)
-        #expect(script.step(.facts(facts)) == [])
+        #expect(effects.views.last?.members.last?.metadata == metadata)
+        #expect(harness.step(.metadata(metadata)) == [])
     }
 
-    @Test func facts_of_others_come_with_their_records_even_for_suspects() {
-        var script = GossipHarness.running(2)
-        script.pass(.milliseconds(501))
+    @Test func suspect_records_update_metadata() {
+        var harness = GossipHarness.running(2)
+        harness.advance(.milliseconds(501))
         var record = GossipHarness.record(1, .suspect, 2, accuser: 2)
-        record.facts.isDraining = true
-        script.hear(2) { $0.member(record) }
-        let member = script.done.views.last?.members.first
-        #expect(member?.facts.isDraining == true && member?.state == .suspect)
+        record.metadata.isDraining = true
+        harness.deliver(2) { $0.member(record) }
+        let member = harness.recorded.views.last?.members.first
+        #expect(member?.metadata.isDraining == true && member?.state == .suspect)
     }
 
     @Test func a_link_local_source_keeps_its_interface() throws {
@@ -30,9 +30,9 @@ import Testing
         var record = GossipHarness.record(1)
         record.address = try #require(PeerAddress(bytes: bytes, port: 7_946))
         let source = try #require(PeerAddress(bytes: bytes, port: 7_946, scope: 3))
-        var script = GossipHarness.running(0)
-        script.hear(1, from: source) { $0.member(record) }
-        #expect(script.done.views.last?.members.first?.address.scope == 3)
+        var harness = GossipHarness.running(0)
+        harness.deliver(1, from: source) { $0.member(record) }
+        #expect(harness.recorded.views.last?.members.first?.address.scope == 3)
     }
 
     @Test(arguments: ["10.0.0.1", "::ffff:10.0.0.1"]) func an_address_has_one_form(text: String) {

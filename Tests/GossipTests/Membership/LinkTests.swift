@@ -16,20 +16,20 @@ import Testing
     private func notes(_ network: GossipTestNetwork, of index: Int) -> [GossipLogEvent] {
         network.nodes[index].notes.filter {
             switch $0 {
-            case .blocked, .unblocked, .closed: true
+            case .blocked, .unblocked, .inboundTCPBlocked: true
             default: false
             }
         }
     }
 
-    @Test func nothing_is_noted_where_everything_passes_most_of_the_time() {
+    @Test func light_packet_loss_logs_nothing() {
         var network = network()
         network.loss = 0.05
         network.run(for: .seconds(300))
         for index in 0..<3 { #expect(notes(network, of: index) == []) }
     }
 
-    @Test func a_node_behind_a_firewall_for_tcp_says_so_once_and_when_it_is_over() {
+    @Test func blocked_tcp_is_logged_once_and_on_recovery() {
         var network = network()
         network.isTCPBlocked = { $0 == 2 || $1 == 2 }
         network.run(for: .seconds(90))
@@ -40,7 +40,7 @@ import Testing
                 || own.contains(.blocked(.streams, with: ids[1], isEverywhere: true))
         )
         #expect(own.count { if case .blocked = $0 { true } else { false } } == 1)
-        #expect(own.count { if case .closed = $0 { true } else { false } } == 1)
+        #expect(own.count { if case .inboundTCPBlocked = $0 { true } else { false } } == 1)
         for index in 0..<2 {
             #expect(notes(network, of: index) == [.blocked(.streams, with: ids[2], isEverywhere: false)])
             let blocked = network.nodes[index].view?.members.filter { !$0.blocked.isEmpty }
@@ -61,10 +61,10 @@ import Testing
         network.run(for: .seconds(90))
         let own = notes(network, of: 2)
         #expect(own.count == 1)
-        #expect(own == [.closed(to: network.nodes[0].identity)] || own == [.closed(to: network.nodes[1].identity)])
+        #expect(own == [.inboundTCPBlocked(to: network.nodes[0].identity)] || own == [.inboundTCPBlocked(to: network.nodes[1].identity)])
     }
 
-    @Test func two_members_that_only_others_reach_name_each_other() {
+    @Test func both_sides_log_a_partial_partition() {
         var network = network()
         let isBetween: (Int, Int) -> Bool = { $0 + $1 == 3 && $0 != 0 && $1 != 0 }
         (network.isUDPBlocked, network.isTCPBlocked) = (isBetween, isBetween)
@@ -72,15 +72,15 @@ import Testing
         let ids = network.nodes.map(\.identity)
         for (index, other) in [(0, nil), (1, ids[2]), (2, ids[1])] {
             let members = network.nodes[index].view?.members ?? []
-            #expect(!members.contains { !$0.isLiving })
-            #expect(members.filter(\.isParted).map(\.identity) == [other].compactMap(\.self))
+            #expect(!members.contains { !$0.isLive })
+            #expect(members.filter(\.isPartitioned).map(\.identity) == [other].compactMap(\.self))
         }
         (network.isUDPBlocked, network.isTCPBlocked) = ({ _, _ in false }, { _, _ in false })
         network.run(for: .seconds(15))
-        for node in network.nodes { #expect(node.view?.members.contains(where: \.isParted) == false) }
+        for node in network.nodes { #expect(node.view?.members.contains(where: \.isPartitioned) == false) }
     }
 
-    @Test func a_small_mtu_is_told_from_a_firewall() {
+    @Test func small_mtu_is_distinguished_from_a_firewall() {
         var network = network()
         network.payloadMax = { $0 == 2 || $1 == 2 ? 500 : .max }
         network.run(for: .seconds(60))
@@ -99,25 +99,25 @@ import Testing
     @Test func members_of_other_ip_versions_are_named_once() throws {
         var settings = GossipSettings()
         settings.versions = .v4
-        var script = GossipHarness.running(0, settings: settings)
+        var harness = GossipHarness.running(0, settings: settings)
         var record = GossipHarness.record(1)
         record.address = try #require(PeerAddress(bytes: [0xFD] + [UInt8](repeating: 1, count: 15), port: 7_946))
         for _ in 0..<30 {
-            script.hear(1) { $0.member(record) }
-            script.pass(.seconds(1))
+            harness.deliver(1) { $0.member(record) }
+            harness.advance(.seconds(1))
         }
         let fault = GossipLogEvent.blocked(.otherVersion, with: GossipHarness.identity(1), isEverywhere: false)
-        #expect(script.done.notes.count { $0 == fault } == 1)
+        #expect(harness.recorded.notes.count { $0 == fault } == 1)
     }
 
-    @Test func only_a_member_is_believed_that_a_port_is_closed() {
-        var script = GossipHarness.running(1)
-        var record = script.machine.ownRecord
-        record.isClosed = true
-        script.hear(5) { $0.member(record) }
-        #expect(script.done.notes == [])
-        for _ in 0..<3 { script.hear(1) { $0.member(record) } }
-        #expect(script.done.notes == [.closed(to: GossipHarness.identity(1))])
-        #expect(script.machine.ownRecord.incarnation == 0)
+    @Test func only_members_can_report_a_closed_port() {
+        var harness = GossipHarness.running(1)
+        var record = harness.machine.localRecord
+        record.isTCPBlocked = true
+        harness.deliver(5) { $0.member(record) }
+        #expect(harness.recorded.notes == [])
+        for _ in 0..<3 { harness.deliver(1) { $0.member(record) } }
+        #expect(harness.recorded.notes == [.inboundTCPBlocked(to: GossipHarness.identity(1))])
+        #expect(harness.machine.localRecord.incarnation == 0)
     }
 }

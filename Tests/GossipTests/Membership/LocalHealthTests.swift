@@ -16,35 +16,35 @@ import Testing
         #expect(health.multiplier == 7)
     }
 
-    @Test func sends_that_fail_raise_it_at_a_bounded_rate() {
-        var script = GossipHarness.running(3)
-        for _ in 0..<100 { script.step(.sendFailed(to: GossipHarness.address(1))) }
-        #expect(script.machine.localHealth.multiplier == 3)
+    @Test func send_failures_raise_the_multiplier_at_a_limited_rate() {
+        var harness = GossipHarness.running(3)
+        for _ in 0..<100 { harness.step(.sendFailed(to: GossipHarness.address(1))) }
+        #expect(harness.machine.localHealth.multiplier == 3)
     }
 
-    @Test func missing_nacks_raise_it_and_nacks_that_come_do_not() throws {
+    @Test func only_missing_nacks_raise_the_multiplier() throws {
         for isNacked in [true, false] {
-            var script = GossipHarness.running(5)
+            var harness = GossipHarness.running(5)
             var isSuspect = false
             for _ in 0..<200 where !isSuspect {
-                let effects = script.pass(.milliseconds(20))
+                let effects = harness.advance(.milliseconds(20))
                 for index in 1...5 {
-                    for said in effects.sent(to: index) {
-                        if let ping = said.ping, index != 1 {
-                            script.hear(index) { $0.answer(.ack, sequence: ping.sequence) }
+                    for messages in effects.sent(to: index) {
+                        if let ping = messages.ping, index != 1 {
+                            harness.deliver(index) { $0.response(.ack, sequence: ping.sequence) }
                         }
-                        if case .pingRequest(let request) = said, isNacked {
-                            script.hear(index) { $0.answer(.nack, sequence: request.sequence) }
+                        if case .pingRequest(let request) = messages, isNacked {
+                            harness.deliver(index) { $0.response(.nack, sequence: request.sequence) }
                         }
                     }
                 }
                 for exchange in effects.exchanges {
-                    script.step(.exchangeEnded(id: exchange.id, answer: nil, sender: nil))
+                    harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
                 }
-                isSuspect = script.state(1) == .suspect
+                isSuspect = harness.state(1) == .suspect
             }
             #expect(isSuspect)
-            #expect(script.machine.localHealth.multiplier == (isNacked ? 1 : 4))
+            #expect(harness.machine.localHealth.multiplier == (isNacked ? 1 : 4))
         }
     }
 
@@ -52,38 +52,38 @@ import Testing
         var healthy = GossipHarness.running(4)
         var sick = GossipHarness.running(4)
         sick.machine.localHealth.fail(7)
-        for script in [0, 1] {
+        for harness in [0, 1] {
             for _ in 0..<500 {
-                var current = script == 0 ? healthy : sick
-                let effects = current.pass(.milliseconds(20))
+                var current = harness == 0 ? healthy : sick
+                let effects = current.advance(.milliseconds(20))
                 for index in 1...4 {
                     for ping in effects.sent(to: index).compactMap(\.ping) {
-                        current.hear(index) { $0.answer(.ack, sequence: ping.sequence) }
+                        current.deliver(index) { $0.response(.ack, sequence: ping.sequence) }
                     }
                 }
-                if script == 1 { current.machine.localHealth.fail(7) }
-                if script == 0 { healthy = current } else { sick = current }
+                if harness == 1 { current.machine.localHealth.fail(7) }
+                if harness == 0 { healthy = current } else { sick = current }
             }
         }
-        let often = healthy.done.said.count { $0.ping != nil }
-        let seldom = sick.done.said.count { $0.ping != nil }
+        let often = healthy.recorded.messages.count { $0.ping != nil }
+        let seldom = sick.recorded.messages.count { $0.ping != nil }
         #expect(often >= 19 && often <= 21)
         #expect(seldom >= 2 && seldom <= 4)
     }
 
     @Test func a_node_that_hears_everybody_is_well_again_soon() {
-        var script = GossipHarness.running(3)
-        script.machine.localHealth.fail(7)
-        #expect(script.machine.localHealth.multiplier == 8)
+        var harness = GossipHarness.running(3)
+        harness.machine.localHealth.fail(7)
+        #expect(harness.machine.localHealth.multiplier == 8)
         for _ in 0..<85 {
-            for index in 1...3 { script.hear(index) { $0.pad(to: 9) } }
-            script.pass(.milliseconds(100))
+            for index in 1...3 { harness.deliver(index) { $0.pad(to: 9) } }
+            harness.advance(.milliseconds(100))
         }
         // After the delayed first probe, the multiplier drops by one each period.
-        #expect(script.machine.localHealth.multiplier == 1)
+        #expect(harness.machine.localHealth.multiplier == 1)
     }
 
-    @Test func the_wait_follows_the_round_trips_within_its_range() {
+    @Test func timeout_tracks_rtt_within_its_range() {
         var trips = RTTEstimator(range: .milliseconds(50) ... .milliseconds(200))
         #expect(trips.timeout() == .milliseconds(200))
         for _ in 0..<50 { trips.record(.milliseconds(2)) }

@@ -5,48 +5,48 @@ import Testing
 
 /// A stalled process must not suspect its peers.
 @Suite struct ProcessStallTests {
-    @Test func after_a_pause_everybody_gets_a_fresh_chance() {
-        var script = GossipHarness.running(8)
-        for index in 1...8 { script.hear(index) { $0.load(LoadMessage(sequence: 1)) } }
-        script.pass(.milliseconds(800))
-        for index in 2...6 { script.hear(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
-        #expect(!script.machine.probes.isEmpty)
-        script.now += .seconds(5)
-        script.done = []
-        script.step(.timer)
-        #expect(script.machine.probes.isEmpty)
-        #expect(script.state(1) == .suspect)
-        #expect(script.done.notes == [])
-        #expect(script.machine.localHealth.multiplier > 1)
-        script.hear(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
-        #expect(script.state(1) == .alive)
+    @Test func stall_resets_probes_and_suspicions() {
+        var harness = GossipHarness.running(8)
+        for index in 1...8 { harness.deliver(index) { $0.load(LoadMessage(sequence: 1)) } }
+        harness.advance(.milliseconds(800))
+        for index in 2...6 { harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
+        #expect(!harness.machine.probes.isEmpty)
+        harness.now += .seconds(5)
+        harness.recorded = []
+        harness.step(.timer)
+        #expect(harness.machine.probes.isEmpty)
+        #expect(harness.state(1) == .suspect)
+        #expect(harness.recorded.notes == [])
+        #expect(harness.machine.localHealth.multiplier > 1)
+        harness.deliver(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
+        #expect(harness.state(1) == .alive)
     }
 
-    @Test func a_late_wake_up_is_made_up_for() throws {
-        var script = GossipHarness.running(3)
-        script.pass(.seconds(2), until: ProbeTests.isSend)
-        let probe = try #require(script.machine.probes.first)
-        let wake = try #require(script.wake)
+    @Test func late_timer_extends_deadlines() throws {
+        var harness = GossipHarness.running(3)
+        harness.advance(.seconds(2), until: ProbeTests.isSend)
+        let probe = try #require(harness.machine.probes.first)
+        let wake = try #require(harness.wake)
         #expect(wake < probe.deadline)
-        script.now = wake + .milliseconds(400)
-        script.step(.timer)
-        #expect(script.machine.probes.first?.deadline == probe.deadline + .milliseconds(400))
-        #expect(script.machine.probes.first?.stage == probe.stage)
+        harness.now = wake + .milliseconds(400)
+        harness.step(.timer)
+        #expect(harness.machine.probes.first?.deadline == probe.deadline + .milliseconds(400))
+        #expect(harness.machine.probes.first?.stage == probe.stage)
     }
 
-    @Test func an_answer_that_waits_to_be_read_after_a_late_wake_up_counts() throws {
-        var script = GossipHarness.running(1)
-        script.pass(.seconds(2), until: ProbeTests.isSend)
-        let probe = try #require(script.machine.probes.first)
-        script.pass(probe.deadline - script.now - .nanoseconds(1))
-        #expect(script.wake == probe.deadline)
-        script.now = probe.deadline + .milliseconds(700)
-        script.done = []
-        script.step(.timer)
-        #expect(script.machine.probes.first?.stage == .direct)
-        script.hear(1) { $0.answer(.ack, sequence: probe.sequence) }
-        #expect(!script.machine.probes.contains { $0.sequence == probe.sequence })
-        #expect(script.done.exchanges.isEmpty && script.machine.localHealth.multiplier == 1)
+    @Test func ack_queued_behind_a_late_timer_counts() throws {
+        var harness = GossipHarness.running(1)
+        harness.advance(.seconds(2), until: ProbeTests.isSend)
+        let probe = try #require(harness.machine.probes.first)
+        harness.advance(probe.deadline - harness.now - .nanoseconds(1))
+        #expect(harness.wake == probe.deadline)
+        harness.now = probe.deadline + .milliseconds(700)
+        harness.recorded = []
+        harness.step(.timer)
+        #expect(harness.machine.probes.first?.stage == .direct)
+        harness.deliver(1) { $0.response(.ack, sequence: probe.sequence) }
+        #expect(!harness.machine.probes.contains { $0.sequence == probe.sequence })
+        #expect(harness.recorded.exchanges.isEmpty && harness.machine.localHealth.multiplier == 1)
     }
 
     @Test(arguments: [1_200, 3_000, 5_000, 20_000]) func a_paused_node_accuses_nobody(milliseconds: Int) {
@@ -55,12 +55,12 @@ import Testing
             network.loss = 0.05
             for index in 0..<6 { network.add("n\(index)", seeds: [0, 1]) }
             network.run(for: .seconds(5))
-            network.nodes[2].isPausedUntil = network.now + .milliseconds(milliseconds)
+            network.nodes[2].pausedUntil = network.now + .milliseconds(milliseconds)
             network.run(for: .milliseconds(milliseconds))
-            let back = network.run(atMost: .seconds(3)) { $0.isWhole }
+            let back = network.run(atMost: .seconds(3)) { $0.isConverged }
             #expect(back != nil)
             network.run(for: .seconds(5))
-            #expect(network.isWhole)
+            #expect(network.isConverged)
             for (index, node) in network.nodes.enumerated() {
                 for note in node.notes {
                     switch note {

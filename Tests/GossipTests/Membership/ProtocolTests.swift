@@ -9,11 +9,11 @@ import Testing
         LoadMessage(protocolNumber: number, sequence: sequence, wantsRelay: true)
     }
 
-    private func number(of index: Int, in script: GossipHarness) -> UInt8? {
-        script.done.views.last?.members.first { $0.identity.name == "m\(index)" }?.protocolNumber
+    private func number(of index: Int, in harness: GossipHarness) -> UInt8? {
+        harness.recorded.views.last?.members.first { $0.identity.name == "m\(index)" }?.protocolNumber
     }
 
-    @Test(arguments: [1, 2, 128] as [UInt8], [false, true]) func a_number_rides_beside_the_flag(
+    @Test(arguments: [1, 2, 128] as [UInt8], [false, true]) func protocol_number_shares_a_byte_with_the_relay_flag(
         number: UInt8,
         wantsRelay: Bool
     ) {
@@ -25,60 +25,60 @@ import Testing
         #expect(payload[3] >> 1 == number - 1)
     }
 
-    @Test func a_member_says_its_number_with_its_load_whoever_hands_that_on() {
-        var script = GossipHarness.running(2)
-        script.hear(1) { $0.load(load(2)) }
-        #expect(number(of: 1, in: script) == 2)
-        #expect(number(of: 2, in: script) == nil)
+    @Test func direct_and_relayed_load_carry_the_protocol_number() {
+        var harness = GossipHarness.running(2)
+        harness.deliver(1) { $0.load(load(2)) }
+        #expect(number(of: 1, in: harness) == 2)
+        #expect(number(of: 2, in: harness) == nil)
         var reader = PayloadReader(.payload { $0.load(load(3)) })
         _ = reader?.next()
-        script.hear(1) { $0.relayedLoad(origin: GossipHarness.identity(2), body: reader?.body ?? []) }
-        #expect(number(of: 2, in: script) == 3)
+        harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.identity(2), body: reader?.body ?? []) }
+        #expect(number(of: 2, in: harness) == 3)
         // Repeating the number publishes no new view.
-        #expect(script.hear(1) { $0.load(load(2, 2)) }.views.isEmpty)
+        #expect(harness.deliver(1) { $0.load(load(2, 2)) }.views.isEmpty)
     }
 
-    @Test func all_understand_what_the_least_of_the_living_does() {
-        var script = GossipHarness.running(0)
-        #expect(script.machine.table.commonProtocol == GossipProtocol.own)
-        script.hear(1) { $0.member(GossipHarness.record(1)) }
+    @Test func common_protocol_is_the_minimum_of_live_members() {
+        var harness = GossipHarness.running(0)
+        #expect(harness.machine.table.commonProtocol == GossipProtocol.current)
+        harness.deliver(1) { $0.member(GossipHarness.record(1)) }
         // The member's protocol number is not known yet.
-        #expect(script.done.views.last?.commonProtocol == 1)
-        script.hear(1) { $0.load(load(GossipProtocol.own + 1)) }
-        #expect(script.done.views.last?.commonProtocol == GossipProtocol.own)
-        script.hear(2) { writer in
+        #expect(harness.recorded.views.last?.commonProtocol == 1)
+        harness.deliver(1) { $0.load(load(GossipProtocol.current + 1)) }
+        #expect(harness.recorded.views.last?.commonProtocol == GossipProtocol.current)
+        harness.deliver(2) { writer in
             writer.member(GossipHarness.record(2))
             writer.load(load(1))
         }
-        #expect(script.done.views.last?.commonProtocol == 1)
-        script.hear(2) { $0.member(GossipHarness.record(2, .left, 1)) }
-        #expect(script.done.views.last?.commonProtocol == GossipProtocol.own)
+        #expect(harness.recorded.views.last?.commonProtocol == 1)
+        harness.deliver(2) { $0.member(GossipHarness.record(2, .left, 1)) }
+        #expect(harness.recorded.views.last?.commonProtocol == GossipProtocol.current)
     }
 
-    @Test func a_later_process_of_a_member_says_its_number_anew() {
-        var script = GossipHarness.running(1)
-        script.hear(1) { $0.load(load(2)) }
-        script.hear(1, epoch: 9) { $0.member(GossipHarness.record(1, epoch: 9)) }
-        #expect(number(of: 1, in: script) == nil)
-        script.hear(1, epoch: 9) { $0.load(load(1)) }
-        #expect(number(of: 1, in: script) == 1)
+    @Test func restart_resets_the_protocol_number() {
+        var harness = GossipHarness.running(1)
+        harness.deliver(1) { $0.load(load(2)) }
+        harness.deliver(1, epoch: 9) { $0.member(GossipHarness.record(1, epoch: 9)) }
+        #expect(number(of: 1, in: harness) == nil)
+        harness.deliver(1, epoch: 9) { $0.load(load(1)) }
+        #expect(number(of: 1, in: harness) == 1)
     }
 
-    @Test func a_transfer_tells_the_number_to_whom_packets_do_not_reach() {
-        var script = GossipHarness.running(2)
-        let (answer, _) = script.ask(1) { $0.flags(.stateRequest, 0) }
-        #expect(answer?.first == .stateAnswer([]))
-        #expect(number(of: 1, in: script) == GossipProtocol.own)
+    @Test func state_transfer_carries_the_protocol_number() {
+        var harness = GossipHarness.running(2)
+        let (response, _) = harness.ask(1) { $0.flags(.stateRequest, 0) }
+        #expect(response?.first == .stateResponse([]))
+        #expect(number(of: 1, in: harness) == GossipProtocol.current)
         // A request of the first release has no second byte.
-        _ = script.ask(2) { writer in
+        _ = harness.ask(2) { writer in
             let mark = writer.begin(.stateRequest)
             writer.byte(0)
             writer.end(mark)
         }
-        #expect(number(of: 2, in: script) == 1)
+        #expect(number(of: 2, in: harness) == 1)
         // A TCP probe carries no protocol number.
-        _ = script.ask(1) { $0.streamPing(.anyone) }
-        #expect(number(of: 1, in: script) == GossipProtocol.own)
+        _ = harness.ask(1) { $0.streamPing(.anyone) }
+        #expect(number(of: 1, in: harness) == GossipProtocol.current)
     }
 
     @Test func members_know_one_anothers_numbers_within_a_second() {
@@ -86,7 +86,7 @@ import Testing
         for index in 0..<5 { network.add("n\(index)", seeds: [0]) }
         network.isUDPBlocked = { $0 == 4 || $1 == 4 }
         let time = network.run(atMost: .seconds(20)) { network in
-            network.nodes.allSatisfy { $0.view?.living.count == 5 && $0.view?.commonProtocol == GossipProtocol.own }
+            network.nodes.allSatisfy { $0.view?.live.count == 5 && $0.view?.commonProtocol == GossipProtocol.current }
         }
         #expect(time != nil)
     }

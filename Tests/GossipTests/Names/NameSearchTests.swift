@@ -9,12 +9,12 @@ import Testing
 
     /// A running node whose peers have announced these protocol numbers.
     private func running(understanding numbers: UInt8...) -> GossipHarness {
-        var script = GossipHarness.running(numbers.count)
+        var harness = GossipHarness.running(numbers.count)
         for (index, number) in numbers.enumerated() {
-            script.hear(index + 1) { $0.load(LoadMessage(protocolNumber: number, sequence: 1)) }
+            harness.deliver(index + 1) { $0.load(LoadMessage(protocolNumber: number, sequence: 1)) }
         }
-        script.done = []
-        return script
+        harness.recorded = []
+        return harness
     }
 
     private func list(_ last: UInt8, age: Int64) -> PeerLookupResult {
@@ -22,11 +22,11 @@ import Testing
     }
 
     /// Encodes a response with these lookup results.
-    private func answer(_ lists: [PeerLookupResult.Question: PeerLookupResult]) -> [UInt8] {
-        .payload { writer in for (question, list) in lists { writer.nameAnswer(list, to: question) } }
+    private func response(_ lists: [PeerLookupResult.Question: PeerLookupResult]) -> [UInt8] {
+        .payload { writer in for (question, list) in lists { writer.nameResponse(list, to: question) } }
     }
 
-    @Test func a_list_comes_back_as_it_was() {
+    @Test func lookup_result_round_trips() {
         let service = PeerLookupResult.Service(target: "a.b", port: .max, priority: 1, weight: 0, addresses: [[1, 2, 3, 4]])
         let list = PeerLookupResult(
             age: .milliseconds(70_001),
@@ -34,105 +34,105 @@ import Testing
             services: [service, .init(target: "", port: 0, priority: 0, weight: 0)],
             text: Array("- app:80".utf8)
         )
-        var reader = PayloadReader(.payload { $0.nameAnswer(list, to: web) })
+        var reader = PayloadReader(.payload { $0.nameResponse(list, to: web) })
         _ = reader?.next()
         #expect(reader?.nameQuestion() == web)
         #expect(reader?.nameList() == list)
     }
 
-    @Test func all_names_of_a_moment_go_to_few_members_that_know_the_question_and_the_youngest_answer_counts() throws {
-        var script = running(understanding: 5, 4, 5, 5, 5, 3)
-        script.step(.findName(app))
-        script.step(.findName(web))
-        script.step(.findName(app))
-        let exchanges = script.pass(.milliseconds(20)).exchanges
+    @Test func lookups_are_batched_and_the_freshest_result_wins() throws {
+        var harness = running(understanding: 5, 4, 5, 5, 5, 3)
+        harness.step(.resolveName(app))
+        harness.step(.resolveName(web))
+        harness.step(.resolveName(app))
+        let exchanges = harness.advance(.milliseconds(20)).exchanges
         #expect(exchanges.count == 3)
         for exchange in exchanges {
             #expect(![GossipHarness.address(2), GossipHarness.address(6)].contains(exchange.to))
             #expect(exchange.request.filter(\.isNameRequest) == [.nameRequest(app), .nameRequest(web)])
         }
-        let answers = [
+        let responses = [
             [app: list(1, age: 50)], [app: list(2, age: 3), web: list(9, age: 7)], [app: list(3, age: 20)],
         ]
         var effects: [GossipEffect] = []
-        for (exchange, lists) in zip(exchanges, answers) {
+        for (exchange, lists) in zip(exchanges, responses) {
             #expect(effects.found.isEmpty)
             let index = try #require((1...6).first { GossipHarness.address($0) == exchange.to })
-            effects = script.step(
-                .exchangeEnded(id: exchange.id, answer: answer(lists), sender: GossipHarness.identity(index))
+            effects = harness.step(
+                .exchangeEnded(id: exchange.id, response: response(lists), sender: GossipHarness.identity(index))
             )
         }
         #expect(effects.found == [app: list(2, age: 3), web: list(9, age: 7)])
-        #expect(script.machine.names.dueAt == nil)
+        #expect(harness.machine.names.dueAt == nil)
     }
 
-    @Test func what_the_first_do_not_know_is_asked_of_others_until_enough_were_asked() {
-        var script = GossipHarness.running(14)
-        for index in 1...14 { script.hear(index) { $0.load(LoadMessage(sequence: 1)) } }
-        script.step(.findName(app))
+    @Test func unresolved_names_go_to_more_members_up_to_the_limit() {
+        var harness = GossipHarness.running(14)
+        for index in 1...14 { harness.deliver(index) { $0.load(LoadMessage(sequence: 1)) } }
+        harness.step(.resolveName(app))
         var asked: [PeerAddress] = []
-        var effects = script.pass(.milliseconds(20))
+        var effects = harness.advance(.milliseconds(20))
         while effects.found.isEmpty, asked.count < 20 {
             let exchanges = effects.exchanges.filter { $0.request.contains(where: \.isNameRequest) }
             #expect(exchanges.count == 3)
             asked += exchanges.map(\.to)
             effects = []
             for exchange in exchanges {
-                effects += script.step(.exchangeEnded(id: exchange.id, answer: nil, sender: nil))
+                effects += harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
             }
         }
         #expect(asked.count == 9 && Set(asked).count == 9)
         #expect(effects.found == [app: nil])
     }
 
-    @Test func a_member_that_does_not_answer_is_not_waited_for() throws {
-        var script = running(understanding: 5, 5)
-        script.step(.findName(app))
-        let exchanges = script.pass(.milliseconds(20)).exchanges
+    @Test func a_member_that_does_not_respond_is_not_waited_for() throws {
+        var harness = running(understanding: 5, 5)
+        harness.step(.resolveName(app))
+        let exchanges = harness.advance(.milliseconds(20)).exchanges
         let index = try #require((1...2).first { GossipHarness.address($0) == exchanges[0].to })
-        let payload = answer([app: list(1, age: 50)])
-        let effects = script.step(
-            .exchangeEnded(id: exchanges[0].id, answer: payload, sender: GossipHarness.identity(index))
+        let payload = response([app: list(1, age: 50)])
+        let effects = harness.step(
+            .exchangeEnded(id: exchanges[0].id, response: payload, sender: GossipHarness.identity(index))
         )
         #expect(effects.found.isEmpty)
-        #expect(script.pass(.seconds(1)).found == [app: list(1, age: 50)])
+        #expect(harness.advance(.seconds(1)).found == [app: list(1, age: 50)])
     }
 
     @Test func the_last_member_is_waited_for() {
-        var script = running(understanding: 5)
-        script.step(.findName(app))
-        let exchanges = script.pass(.milliseconds(20)).exchanges
-        script.step(.findName(web))
-        #expect(script.pass(.milliseconds(1_500)).found == [:])
-        let payload = answer([app: list(1, age: 50)])
-        let effects = script.step(.exchangeEnded(id: exchanges[0].id, answer: payload, sender: GossipHarness.identity(1)))
+        var harness = running(understanding: 5)
+        harness.step(.resolveName(app))
+        let exchanges = harness.advance(.milliseconds(20)).exchanges
+        harness.step(.resolveName(web))
+        #expect(harness.advance(.milliseconds(1_500)).found == [:])
+        let payload = response([app: list(1, age: 50)])
+        let effects = harness.step(.exchangeEnded(id: exchanges[0].id, response: payload, sender: GossipHarness.identity(1)))
         #expect(effects.found == [app: list(1, age: 50)])
         // The member then receives the next query.
         #expect(effects.exchanges.map(\.request).first?.first == .nameRequest(web))
     }
 
-    @Test func where_nobody_can_be_asked_that_is_known_at_once() {
-        var script = running(understanding: 4)
-        script.step(.findName(app))
-        #expect(script.pass(.milliseconds(20)).found == [app: nil])
-        script.step(.leave)
-        #expect(script.step(.findName(app)).found == [app: nil])
+    @Test func lookup_fails_fast_without_capable_members() {
+        var harness = running(understanding: 4)
+        harness.step(.resolveName(app))
+        #expect(harness.advance(.milliseconds(20)).found == [app: nil])
+        harness.step(.leave)
+        #expect(harness.step(.resolveName(app)).found == [app: nil])
     }
 
-    @Test func a_member_tells_what_it_has_found_out_and_nothing_else() throws {
-        var script = GossipHarness.running(1)
+    @Test func member_returns_only_names_it_resolved() throws {
+        var harness = GossipHarness.running(1)
         let known = [app: list(1, age: 4)]
         let request = [UInt8].payload { writer in
             writer.nameRequest(app)
             writer.nameRequest(web)
         }
-        let answer = script.machine.answer(
-            now: script.moment,
+        let response = harness.machine.respond(
+            now: harness.moment,
             request: request,
             sender: GossipHarness.identity(1)
         ) { known[$0] }.answer
-        let said = DecodedGossipMessage.all(try #require(answer))
-        #expect(said == [.member(script.machine.ownRecord), .nameAnswer(app, list(1, age: 4))])
+        let messages = DecodedGossipMessage.all(try #require(response))
+        #expect(messages == [.member(harness.machine.localRecord), .nameResponse(app, list(1, age: 4))])
     }
 }
 
@@ -143,6 +143,6 @@ extension DecodedGossipMessage {
 extension [GossipEffect] {
     /// The completed lookups.
     fileprivate var found: [PeerLookupResult.Question: PeerLookupResult?] {
-        reduce(into: [:]) { if case .found(let question, let list) = $1 { $0.updateValue(list, forKey: question) } }
+        reduce(into: [:]) { if case .resolved(let question, let list) = $1 { $0.updateValue(list, forKey: question) } }
     }
 }

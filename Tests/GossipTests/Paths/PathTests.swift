@@ -12,7 +12,7 @@ import Testing
         atMost limit: Duration = .seconds(16)
     ) throws -> (findings: ConnectivitySurveyResult, time: Duration) {
         network.nodes[index].findings = []
-        network.deliver(.surveyPaths, to: index)
+        network.deliver(.surveyConnectivity, to: index)
         let time = network.run(atMost: limit) { !$0.nodes[index].findings.isEmpty }
         return (try #require(network.nodes[index].findings.first), try #require(time))
     }
@@ -21,46 +21,46 @@ import Testing
         var network = GossipTestNetwork(seed: seed)
         for index in 0..<count { network.add("n\(index)", seeds: [0]) }
         let isKnown = { (network: GossipTestNetwork) in
-            network.isWhole && network.nodes.allSatisfy { $0.view?.commonProtocol == GossipProtocol.own }
+            network.isConverged && network.nodes.allSatisfy { $0.view?.commonProtocol == GossipProtocol.current }
         }
         try #require(network.run(atMost: .seconds(20), until: isKnown) != nil)
         return network
     }
 
-    @Test func where_all_passes_nothing_is_found_and_loss_alone_is_no_fault() throws {
+    @Test func light_packet_loss_is_not_reported() throws {
         var network = try cluster(5)
         network.loss = 0.05
         let (findings, time) = try survey(&network, at: 3)
         #expect(findings.members.map(\.name) == (0..<5).map { "n\($0)" })
-        #expect(findings.members.allSatisfy { $0.isLiving && $0.answer == .told })
-        #expect(findings.passing == 20 && findings.faults == [])
+        #expect(findings.members.allSatisfy { $0.isLive && $0.status == .responded })
+        #expect(findings.passing == 20 && findings.failures == [])
         #expect(time <= .seconds(4))
     }
 
-    @Test func each_direction_and_each_transport_counts_for_itself() throws {
+    @Test func directions_and_transports_are_reported_separately() throws {
         var network = try cluster(4)
         // n2 can still reply to n1, as behind a stateful firewall.
         network.isTCPBlocked = { $0 == 1 && $1 == 2 }
         var findings = try survey(&network).findings
-        #expect(findings.faults == [.init(from: "n1", to: "n2", udp: true, tcp: false)])
+        #expect(findings.failures == [.init(from: "n1", to: "n2", udp: true, tcp: false)])
         #expect(findings.passing == 11)
         network.isTCPBlocked = { _, _ in false }
         network.isUDPBlocked = { $0 == 3 && $1 == 1 || $0 == 1 && $1 == 3 }
         findings = try survey(&network).findings
         #expect(
-            findings.faults == [
+            findings.failures == [
                 .init(from: "n1", to: "n3", udp: false, tcp: true), .init(from: "n3", to: "n1", udp: false, tcp: true),
             ]
         )
     }
 
-    @Test func what_is_known_of_a_member_that_cannot_be_asked_comes_from_the_others() throws {
+    @Test func peers_report_on_an_unreachable_member() throws {
         var network = try cluster(3)
         network.isTCPBlocked = { $1 == 2 }
         let findings = try survey(&network).findings
-        #expect(findings.members.map(\.answer) == [.told, .told, .silent])
-        #expect(findings.faults.map(\.from) == ["n0", "n1"])
-        #expect(findings.faults.allSatisfy { $0.to == "n2" && $0.udp == true && $0.tcp == false })
+        #expect(findings.members.map(\.status) == [.responded, .responded, .unreachable])
+        #expect(findings.failures.map(\.from) == ["n0", "n1"])
+        #expect(findings.failures.allSatisfy { $0.to == "n2" && $0.udp == true && $0.tcp == false })
     }
 
     @Test func a_member_that_died_lately_is_looked_for_and_one_that_left_is_not() throws {
@@ -71,17 +71,17 @@ import Testing
         network.nodes[3].isUp = false
         var findings = try survey(&network).findings
         #expect(findings.members.map(\.name) == ["n0", "n1", "n2"])
-        #expect(findings.members.map(\.isLiving) == [true, true, false])
-        #expect(findings.faults.map(\.to) == ["n2", "n2"])
+        #expect(findings.members.map(\.isLive) == [true, true, false])
+        #expect(findings.failures.map(\.to) == ["n2", "n2"])
         network.deliver(.forget("n2"), to: 1)
         network.run(for: .seconds(1))
         findings = try survey(&network).findings
-        #expect(findings.members.map(\.name) == ["n0", "n1"] && findings.faults == [])
+        #expect(findings.members.map(\.name) == ["n0", "n1"] && findings.failures == [])
     }
 
     @Test func a_hundred_members_are_asked_in_seconds_with_few_exchanges_at_a_time() throws {
         var network = try cluster(100, seed: 8)
-        network.deliver(.surveyPaths, to: 0)
+        network.deliver(.surveyConnectivity, to: 0)
         var most = 0
         let time = network.run(atMost: .seconds(16)) { network in
             most = max(most, network.nodes.map { $0.machine.exchanges.count }.max() ?? 0)
@@ -89,61 +89,61 @@ import Testing
         }
         let findings = try #require(network.nodes[0].findings.first)
         print("figure: 100 members asked whom they reach:", try #require(time), "with", most, "exchanges at a time")
-        #expect(findings.passing == 9_900 && findings.faults == [])
+        #expect(findings.passing == 9_900 && findings.failures == [])
         #expect(most <= 12)
-        #expect(network.isWhole)
+        #expect(network.isConverged)
     }
 
     @Test func an_earlier_release_is_not_asked() throws {
-        var script = GossipHarness.running(1)
-        script.hear(1) { $0.load(LoadMessage(protocolNumber: 2, sequence: 1)) }
-        script.step(.surveyPaths)
-        let effects = script.pass(.seconds(1))
+        var harness = GossipHarness.running(1)
+        harness.deliver(1) { $0.load(LoadMessage(protocolNumber: 2, sequence: 1)) }
+        harness.step(.surveyConnectivity)
+        let effects = harness.advance(.seconds(1))
         #expect(
             !effects.exchanges.contains { exchange in
                 exchange.request.contains { if case .pathRequest = $0 { true } else { false } }
             }
         )
         for exchange in effects.exchanges {
-            script.step(.exchangeEnded(id: exchange.id, answer: nil, sender: nil))
+            harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
         }
-        let end = script.pass(.seconds(16)) { if case .surveyed = $0 { true } else { false } }
+        let end = harness.advance(.seconds(16)) { if case .surveyed = $0 { true } else { false } }
         let findings = end.compactMap { if case .surveyed(let findings) = $0 { findings } else { nil } }.first
-        #expect(try #require(findings).members.map(\.answer) == [.older, .told])
-        #expect(findings?.faults == [.init(from: "own", to: "m1", udp: false, tcp: false)])
+        #expect(try #require(findings).members.map(\.status) == [.unsupported, .responded])
+        #expect(findings?.failures == [.init(from: "own", to: "m1", udp: false, tcp: false)])
     }
 
-    @Test func a_check_is_done_once_for_each_question_and_shared_while_it_lasts() throws {
-        var script = GossipHarness.running(3)
+    @Test func check_runs_once_per_survey_and_is_shared_while_running() throws {
+        var harness = GossipHarness.running(3)
         func ask(_ survey: UInt64) throws -> ConnectivityResponse {
             let names = [1, 2].map { GossipHarness.target($0).nameHash } + [77]
-            let said = script.ask(3) { $0.pathRequest(ConnectivityRequest(survey: survey, names: names)) }.answer
-            let answers = said?.compactMap { if case .pathAnswer(let answer) = $0 { answer } else { nil } }
-            return try #require(answers?.first)
+            let messages = harness.ask(3) { $0.pathRequest(ConnectivityRequest(survey: survey, names: names)) }.answer
+            let responses = messages?.compactMap { if case .pathResponse(let response) = $0 { response } else { nil } }
+            return try #require(responses?.first)
         }
         #expect(
             try ask(1)
                 == ConnectivityResponse(
-                    isOver: false,
+                    isFinished: false,
                     entries: [1, 2].map {
                         .init(name: GossipHarness.target($0).nameHash, result: ConnectivityResult())
                     }
                 )
         )
-        #expect(try !ask(2).isOver)
+        #expect(try !ask(2).isFinished)
         // m1 acks a ping, and no member responds to a TCP probe.
-        let ping = try #require(script.done.sent(to: 1).compactMap(\.ping).last)
-        script.hear(1) { $0.answer(.ack, sequence: ping.sequence) }
-        for exchange in script.done.exchanges {
-            script.step(.exchangeEnded(id: exchange.id, answer: nil, sender: nil))
+        let ping = try #require(harness.recorded.sent(to: 1).compactMap(\.ping).last)
+        harness.deliver(1) { $0.response(.ack, sequence: ping.sequence) }
+        for exchange in harness.recorded.exchanges {
+            harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
         }
-        script.pass(.seconds(2))
+        harness.advance(.seconds(2))
         for survey in [1, 2] as [UInt64] {
-            let answer = try ask(survey)
-            #expect(answer.isOver)
-            #expect(answer.entries.map(\.result.udp) == [true, false])
-            #expect(answer.entries.map(\.result.tcp) == [false, false])
+            let response = try ask(survey)
+            #expect(response.isFinished)
+            #expect(response.entries.map(\.result.udp) == [true, false])
+            #expect(response.entries.map(\.result.tcp) == [false, false])
         }
-        #expect(try !ask(3).isOver)
+        #expect(try !ask(3).isFinished)
     }
 }

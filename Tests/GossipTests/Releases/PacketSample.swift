@@ -24,13 +24,13 @@ struct PacketSample: Equatable {
             $0.pingRequest(PingRequest(sequence: 9, target: target, waitMilliseconds: 250))
         },
         sample("answers") {
-            $0.answer(.ack, sequence: 7)
-            $0.answer(.nack, sequence: 8)
-            $0.digest(Digest(members: 0x0102_0304_0506_0708, overrides: .max), isAnswer: true)
+            $0.response(.ack, sequence: 7)
+            $0.response(.nack, sequence: 8)
+            $0.digest(Digest(members: 0x0102_0304_0506_0708, overrides: .max), isResponse: true)
         },
         sample("news") {
             for state in [MemberState.suspect, .dead, .left] { $0.member(record(state)) }
-            for decision in decisions { $0.override(decision) }
+            for backendOverride in overrides { $0.override(backendOverride) }
         },
         sample("load") { $0.load(load) },
         sample("idle-load") { $0.load(LoadMessage(sequence: 1)) },
@@ -38,41 +38,41 @@ struct PacketSample: Equatable {
             $0.relayedLoad(origin: request.sender, body: body { $0.load(load) })
         },
         sample("state-request", .request) { state(.stateRequest, &$0) },
-        sample("state-answer", .answer) { state(.stateAnswer, &$0) },
+        sample("state-answer", .response) { state(.stateResponse, &$0) },
         sample("stream-ping", .request) { $0.streamPing(target) },
-        sample("stream-answer", .answer) {
+        sample("stream-answer", .response) {
             let mark = $0.begin(.streamAck)
             $0.end(mark)
             $0.member(record(.alive))
         },
         sample("additions") {
-            $0.decision(decision(.presence, 3, expiry: 1_800_000_000_000), wall: 1_700_000_000_000)
-            $0.decision(decision(.presence, BackendOverride.removed))
-            $0.decision(decision(.presence, nil))
-            $0.digest(Digest(members: 1, overrides: 2, additions: 3), isAnswer: false)
+            $0.backendOverride(backendOverride(.presence, 3, expiry: 1_800_000_000_000), wall: 1_700_000_000_000)
+            $0.backendOverride(backendOverride(.presence, BackendOverride.removed))
+            $0.backendOverride(backendOverride(.presence, nil))
+            $0.digest(Digest(members: 1, overrides: 2, additions: 3), isResponse: false)
         },
         sample("second-address") {
             var member = record(.left)
-            member.others = [GossipTestNetwork.address(4)]
-            member.isClosed = true
+            member.alternateAddresses = [GossipTestNetwork.address(4)]
+            member.isTCPBlocked = true
             $0.member(member)
         },
         sample("client-counts") {
             var part = LoadMessage(sequence: 2)
-            part.report.clientCounts = [LoadReport.ClientCount(key: ClientCountKey(rawValue: 5), count: 300, asks: true)]
+            part.report.clientCounts = [LoadReport.ClientCount(key: ClientCountKey(rawValue: 5), count: 300, wantsCounts: true)]
             $0.load(part)
         },
         sample("path-request", .request) { $0.pathRequest(ConnectivityRequest(survey: 11, names: [12, 13])) },
-        sample("path-response", .answer) { $0.pathAnswer(ConnectivityResponse(isOver: true, entries: paths)) },
+        sample("path-response", .response) { $0.pathResponse(ConnectivityResponse(isFinished: true, entries: paths)) },
         sample("name-request", .request) {
             for kind in PeerLookupResult.Question.Kind.allCases { $0.nameRequest(PeerLookupResult.Question(kind, of: "app.example")) }
         },
-        sample("name-response", .answer) { $0.nameAnswer(names, to: PeerLookupResult.Question(.services, of: "app.example")) },
+        sample("name-response", .response) { $0.nameResponse(names, to: PeerLookupResult.Question(.services, of: "app.example")) },
         opaque("certificate-digest", .packet, .certificateDigest),
         opaque("certificate-request", .request, .certificateRequest),
-        opaque("certificate-response", .answer, .certificateAnswer),
-        opaque("inquiry", .request, .inquiry),
-        opaque("inquiry-response", .answer, .inquiryAnswer),
+        opaque("certificate-response", .response, .certificateResponse),
+        opaque("inquiry", .request, .peerQuery),
+        opaque("inquiry-response", .response, .peerQueryResponse),
     ]
 
     /// A message whose body gossip passes to another module without interpreting it.
@@ -102,17 +102,17 @@ struct PacketSample: Equatable {
             incarnation: 300,
             state: state,
             address: isAccused ? other ?? GossipTestNetwork.address(2) : GossipTestNetwork.address(3),
-            facts: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: !isAccused),
+            metadata: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: !isAccused),
             accuser: isAccused ? 0xDEAD_BEEF_0123_4567 : 0,
             ageSeconds: state == .dead ? 70_000 : 0
         )
     }
 
-    private static let decisions = [
-        decision(.weight, 256, expiry: 1_800_000_000_000), decision(.weight, nil), decision(.drain, 1),
+    private static let overrides = [
+        backendOverride(.weight, 256, expiry: 1_800_000_000_000), backendOverride(.weight, nil), backendOverride(.drain, 1),
     ]
 
-    private static func decision(_ property: BackendOverride.Property, _ value: UInt32?, expiry: UInt64? = nil) -> BackendOverride {
+    private static func backendOverride(_ property: BackendOverride.Property, _ value: UInt32?, expiry: UInt64? = nil) -> BackendOverride {
         BackendOverride(
             subject: BackendOverride.Subject(pool: "web", backend: value == nil ? "a/b%20c" : "[::1]:80", property: property),
             value: value,
@@ -134,7 +134,7 @@ struct PacketSample: Equatable {
         text: Array("10.0.0.2:80".utf8)
     )
 
-    private static let opinions = [
+    private static let healthReports = [
         HealthReport(key: BackendKey(rawValue: 8), isUp: true, streak: 9, ageMilliseconds: 10, upForMilliseconds: 11),
         HealthReport(key: BackendKey(rawValue: .max), isUp: false, streak: .max, ageMilliseconds: .max),
     ]
@@ -148,15 +148,15 @@ struct PacketSample: Equatable {
             accepted: .max
         )
         report.bucketUses = [.init(key: BucketKey(rawValue: 4), microseconds: 1 << 40)]
-        return LoadMessage(sequence: 77, wantsRelay: true, report: report, opinions: opinions)
+        return LoadMessage(sequence: 77, wantsRelay: true, report: report, healthReports: healthReports)
     }()
 
     /// A member's full state, as `GossipMachine.state` encodes it.
     private static func state(_ kind: MessageKind, _ writer: inout PayloadWriter) {
         writer.flags(kind, TransferSections.all.rawValue)
         for state in [MemberState.alive, .suspect] { writer.member(record(state)) }
-        for decision in decisions { writer.override(decision) }
-        _ = writer.opinions(opinions, of: sender)
+        for backendOverride in overrides { writer.override(backendOverride) }
+        _ = writer.healthReports(healthReports, of: sender)
     }
 
     /// The body of a message.

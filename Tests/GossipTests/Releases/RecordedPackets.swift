@@ -29,7 +29,7 @@ struct RecordedPackets {
                 switch kind {
                 case .packet: opener.packet(bytes)
                 case .request: opener.request(bytes)
-                case .answer: opener.answer(bytes, to: PacketSample.request)
+                case .response: opener.response(bytes, to: PacketSample.request)
                 }
             return PacketSample(name: words[0], kind: kind, payload: try #require(opening.payload, "\(opening)"))
         }
@@ -47,7 +47,7 @@ struct RecordedPackets {
             switch sample.kind {
             case .packet: sealer.packet(sample.payload)
             case .request: sealer.request(sample.payload)?.frame
-            case .answer: sealer.answer(sample.payload, to: PacketSample.request)
+            case .response: sealer.response(sample.payload, to: PacketSample.request)
             }
         let digits = try #require(bytes).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         return "\(sample.name) \(sample.kind.rawValue) \(digits)"

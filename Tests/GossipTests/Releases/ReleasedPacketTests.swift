@@ -22,10 +22,10 @@ struct ReleasedPacketTests {
     func digests(release: Release) throws {
         let samples = try RecordedPackets(of: release, isSealed: true).opened()
         let state = try #require(samples.first { $0.name == "state-request" })
-        var script = GossipHarness()
-        script.step(.start(seeds: []))
-        _ = script.machine.answer(now: script.moment, request: state.payload, sender: PacketSample.sender)
-        let lines = ValueSnapshot.lines(of: script.machine.digest, at: "digest")
+        var harness = GossipHarness()
+        harness.step(.start(seeds: []))
+        _ = harness.machine.respond(now: harness.moment, request: state.payload, sender: PacketSample.sender)
+        let lines = ValueSnapshot.lines(of: harness.machine.digest, at: "digest")
         #expect(try release.missing(in: "packets/digest.txt", from: lines) == [])
     }
 

@@ -12,26 +12,26 @@ struct KeyFileTests {
 
     private static func newText(_ seed: UInt64) -> String {
         var generator = Support.Generator(seed: seed)
-        return ClusterKey.newText(using: &generator)
+        return ClusterKey.generateBase64(using: &generator)
     }
 
     private func read(_ text: String) throws(KeyFileError) -> KeyRing {
         try KeyFile.read(Array(text.utf8), file: Self.file)
     }
 
-    private func faults(_ text: String) -> [KeyFileError.Issue] {
+    private func issues(_ text: String) -> [KeyFileError.Issue] {
         do throws(KeyFileError) {
             _ = try read(text)
             return []
         } catch {
-            return error.faults
+            return error.issues
         }
     }
 
     @Test("generated keys parse and are distinct")
     func readsNewKeys() throws {
         var generator = Support.Generator(seed: 7)
-        let texts = (0..<16).map { _ in ClusterKey.newText(using: &generator) }
+        let texts = (0..<16).map { _ in ClusterKey.generateBase64(using: &generator) }
         #expect(texts.allSatisfy { $0.utf8.count == 44 && $0.hasSuffix("=") })
         let ring = try read(texts.joined(separator: "\n"))
         #expect(ring.keys.count == 16)
@@ -57,7 +57,7 @@ struct KeyFileTests {
     }
 
     @Test("each error reports its line")
-    func namesFaults() {
+    func reportsLineNumbers() {
         let many = (0..<17).map { Self.newText($0) }.joined(separator: "\n")
         let zeros = String(repeating: "A", count: 43) + "="
         let cases: [(String, [KeyFileError.Issue])] = [
@@ -68,7 +68,7 @@ struct KeyFileTests {
             ("\(Self.first) \(Self.second)", [.init(line: 1, problem: .notBase64(characters: 89))]),
             ("QUJD\n", [.init(line: 1, problem: .wrongSize(bytes: 3))]),
             ("\(zeros)\n", [.init(line: 1, problem: .trivial)]),
-            ("\(Self.first)\n# x\n\(Self.first)\n", [.init(line: 3, problem: .twice(1))]),
+            ("\(Self.first)\n# x\n\(Self.first)\n", [.init(line: 3, problem: .duplicate(1))]),
             (many, [.init(line: 17, problem: .tooMany)]),
             (
                 "QUJD\n\(Self.first)\nnot base64\n",
@@ -77,18 +77,18 @@ struct KeyFileTests {
             (String(repeating: "#", count: 65_537), [.init(line: nil, problem: .tooLarge)]),
         ]
         for (text, expected) in cases {
-            #expect(faults(text) == expected, "\(text.prefix(60))")
+            #expect(issues(text) == expected, "\(text.prefix(60))")
         }
     }
 
     @Test("base64 with nonzero trailing bits is rejected")
-    func refusesOtherSpellings() {
+    func rejectsNonCanonicalBase64() {
         let spelling = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh9="
-        #expect(faults(spelling) == [.init(line: 1, problem: .notBase64(characters: 44))])
+        #expect(issues(spelling) == [.init(line: 1, problem: .notBase64(characters: 44))])
     }
 
     @Test("errors give the location, problem and remedy, but never a key")
-    func saysWhatToDo() {
+    func errorMessages() {
         let text = "# keys\nQUJD\n\(Self.first)\n\(Self.first)\n\(Self.second.dropLast(2))\n"
         do throws(KeyFileError) {
             _ = try read(text)
@@ -108,10 +108,10 @@ struct KeyFileTests {
     }
 
     @Test("a mutated file yields keys, or errors that leak no key")
-    func mutationTrials() async throws {
+    func mutationFuzz() async throws {
         let lines = [Self.first, Self.second, "# \(Self.first)", "", "  ", "QUJD", Self.newText(3) + " # old"]
         var read = 0
-        try await tryInputs(2_000) { maker in
+        try await checkProperty(2_000) { maker in
             var text = (0..<maker.below(6)).map { _ in maker.element(lines) }.joined(
                 separator: maker.element(["\n", "\r\n"])
             )
@@ -120,11 +120,11 @@ struct KeyFileTests {
                 let ring = try self.read(text)
                 read += 1
                 guard (1...KeyRing.keysMax).contains(ring.keys.count) else {
-                    throw KeyFileError(file: "none", faults: [])
+                    throw KeyFileError(file: "none", issues: [])
                 }
             } catch {
                 let count = text.utf8.split(separator: 10, omittingEmptySubsequences: false).count
-                try #require(!error.faults.isEmpty && error.faults.allSatisfy { (1...count).contains($0.line ?? 1) })
+                try #require(!error.issues.isEmpty && error.issues.allSatisfy { (1...count).contains($0.line ?? 1) })
                 for key in [Self.first, Self.second] { try #require(!error.description.contains(key.prefix(8))) }
             }
         }

@@ -27,9 +27,9 @@ struct KnownPacketTests {
             hex(request.frame) == "415055530101\(Self.header)0000000000000000d29b0b249a8a6c8b0d845a14cf532a998480c0"
         )
         #expect(request.mark == SealedMessageID(sender: sender, counter: 0))
-        let answer = sealer.answer(Array("said".utf8), to: SealedMessageID(sender: requester, counter: 7))
+        let response = sealer.response(Array("said".utf8), to: SealedMessageID(sender: requester, counter: 7))
         #expect(
-            answer.map(hex) == "415055530102\(Self.header)000000000000000075daba0f7fc68c901278892af341193a34059c8c"
+            response.map(hex) == "415055530102\(Self.header)000000000000000075daba0f7fc68c901278892af341193a34059c8c"
         )
     }
 

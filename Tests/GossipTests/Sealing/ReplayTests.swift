@@ -10,7 +10,7 @@ struct ReplayTests {
     }
 
     @Test("each packet is accepted once, in any order", arguments: 0..<8 as Range<UInt64>)
-    func takesEachOnce(seed: UInt64) throws {
+    func acceptsEachOnce(seed: UInt64) throws {
         var generator = Support.Generator(seed: seed)
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -45,7 +45,7 @@ struct ReplayTests {
     }
 
     @Test("a new epoch resets the counters, and earlier epochs are rejected")
-    func refusesEarlierLives() throws {
+    func rejectsEarlierEpochs() throws {
         let later = MemberIdentity(name: Support.sender.name, epoch: Support.sender.epoch + 1)
         let sealer = try Support.sealer()
         let restarted = try Support.sealer(later)
@@ -65,7 +65,7 @@ struct ReplayTests {
     }
 
     @Test("a forged packet with an earlier epoch fails authentication")
-    func authenticatesEarlierLives() throws {
+    func authenticatesEarlierEpochs() throws {
         let sealer = try Support.sealer()
         let restarted = try Support.sealer(MemberIdentity(name: Support.sender.name, epoch: 5_000))
         let opener = try Support.opener()
@@ -76,14 +76,14 @@ struct ReplayTests {
     }
 
     @Test("a node rejects its own packets, including those of earlier epochs")
-    func refusesItsOwn() throws {
+    func rejectsItsOwn() throws {
         let earlier = MemberIdentity(name: Support.receiver.name, epoch: Support.receiver.epoch - 1)
         let later = MemberIdentity(name: Support.receiver.name, epoch: Support.receiver.epoch + 1)
         let opener = try Support.opener()
         let own = try Support.sealer(Support.receiver)
         let before = try Support.sealer(earlier)
         let younger = try Support.sealer(later)
-        #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.own))
+        #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.fromSelf))
         #expect(opener.packet(try #require(before.packet([1]))) == .superseded(earlier, newest: Support.receiver))
         // The machine must learn of a newer node with the same name.
         #expect(opener.packet(try #require(younger.packet([1]))).payload == [1])
@@ -91,20 +91,20 @@ struct ReplayTests {
     }
 
     @Test("a node accepts its own request and response once, to detect its own addresses")
-    func takesItsOwnExchange() throws {
+    func acceptsItsOwnExchange() throws {
         let opener = try Support.opener()
         let own = try Support.sealer(Support.receiver)
         let request = try #require(own.request([1]))
-        let answer = try #require(own.answer([2], to: request.mark))
+        let response = try #require(own.response([2], to: request.mark))
         #expect(
             opener.request(request.frame) == .opened(payload: [1], kind: .request, mark: request.mark)
         )
         #expect(opener.request(request.frame) == .dropped(.replayed))
-        #expect(opener.answer(answer, to: request.mark).payload == [2])
+        #expect(opener.response(response, to: request.mark).payload == [2])
     }
 
     @Test("replay state survives a change of the local epoch")
-    func beginsAnew() throws {
+    func newLocalEpoch() throws {
         let reborn = MemberIdentity(name: Support.receiver.name, epoch: Support.receiver.epoch + 1)
         let opener = try Support.opener()
         let sealer = try Support.sealer()
@@ -113,7 +113,7 @@ struct ReplayTests {
         opener.begin(as: reborn)
         #expect(opener.packet(packet) == .dropped(.replayed))
         let own = try Support.sealer(reborn)
-        #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.own))
+        #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.fromSelf))
         let before = try Support.sealer(Support.receiver)
         #expect(opener.packet(try #require(before.packet([1]))) == .superseded(Support.receiver, newest: reborn))
     }
@@ -125,44 +125,44 @@ struct ReplayTests {
         let packet = try #require(sealer.packet([1]))
         let request = try #require(sealer.request([1]))
         let mark = SealedMessageID(sender: Support.receiver, counter: 0)
-        let answer = try #require(sealer.answer([1], to: mark))
+        let response = try #require(sealer.response([1], to: mark))
         #expect(opener.request(packet) == .dropped(.malformed))
-        #expect(opener.answer(packet, to: mark) == .dropped(.malformed))
+        #expect(opener.response(packet, to: mark) == .dropped(.malformed))
         #expect(opener.packet(request.frame) == .dropped(.malformed))
-        #expect(opener.answer(request.frame, to: mark) == .dropped(.malformed))
-        #expect(opener.packet(answer) == .dropped(.malformed))
-        #expect(opener.request(answer) == .dropped(.malformed))
+        #expect(opener.response(request.frame, to: mark) == .dropped(.malformed))
+        #expect(opener.packet(response) == .dropped(.malformed))
+        #expect(opener.request(response) == .dropped(.malformed))
         // Changing the cleartext kind does not help either.
-        for bytes in [packet, request.frame, answer] {
+        for bytes in [packet, request.frame, response] {
             for kind in UInt8(0)...3 where kind != bytes[5] {
                 var changed = bytes
                 changed[5] = kind
                 #expect(opener.packet(changed).payload == nil)
                 #expect(opener.request(changed).payload == nil)
-                #expect(opener.answer(changed, to: mark).payload == nil)
+                #expect(opener.response(changed, to: mark).payload == nil)
             }
         }
         #expect(opener.packet(packet).payload != nil)
         #expect(opener.request(request.frame).payload != nil)
-        #expect(opener.answer(answer, to: mark).payload != nil)
+        #expect(opener.response(response, to: mark).payload != nil)
     }
 
     @Test("a response is bound to its request")
-    func bindsAnswers() throws {
+    func bindsResponses() throws {
         let asking = try Support.sealer(Support.receiver)
         let opener = try Support.opener()
-        let answering = try Support.sealer()
+        let respondingTo = try Support.sealer()
         let first = try #require(asking.request([1]))
         let second = try #require(asking.request([1]))
-        let answer = try #require(answering.answer([5], to: first.mark))
-        #expect(opener.answer(answer, to: second.mark) == .dropped(.badSeal))
+        let response = try #require(respondingTo.response([5], to: first.mark))
+        #expect(opener.response(response, to: second.mark) == .dropped(.badSeal))
         let other = SealedMessageID(sender: MemberIdentity(name: "lb-3", epoch: 2_000), counter: first.mark.counter)
-        #expect(opener.answer(answer, to: other) == .dropped(.badSeal))
-        #expect(opener.answer(answer, to: first.mark).payload == [5])
+        #expect(opener.response(response, to: other) == .dropped(.badSeal))
+        #expect(opener.response(response, to: first.mark).payload == [5])
     }
 
     @Test("a request is accepted once, however many packets overtake it")
-    func takesRequestsOnce() throws {
+    func acceptsRequestsOnce() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
         let request = try #require(sealer.request([1]))

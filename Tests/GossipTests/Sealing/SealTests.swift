@@ -42,7 +42,7 @@ struct SealTests {
         #expect(sealer.request(payload + [UInt8](repeating: 1, count: 300)) == nil)
         let tooLarge = request.frame + [UInt8](repeating: 0, count: 300)
         #expect(opener.request(tooLarge) == .dropped(.oversized))
-        #expect(opener.answer(tooLarge, to: request.mark) == .dropped(.oversized))
+        #expect(opener.response(tooLarge, to: request.mark) == .dropped(.oversized))
     }
 
     @Test("sealing fails for an empty or overlong node name", arguments: [0, 256])
@@ -132,16 +132,16 @@ struct SealTests {
         #expect(opener.packet(packet).payload == [1, 2])
         #expect(opener.packet(try #require(other.packet([1]))) == .dropped(.badSeal))
         #expect(opener.packet(try #require(keyed.packet([1]))) == .dropped(.unknownKey))
-        #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.own))
+        #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.fromSelf))
         #expect(opener.packet([UInt8](repeating: 65, count: 1_201)) == .dropped(.oversized))
         #expect(opener.packet(Array("hello".utf8)) == .dropped(.foreign))
         #expect(opener.senderCount == 0)
         let request = try #require(sealer.request([3]))
         let mark = try #require(opener.request(request.frame).mark)
         #expect(mark == request.mark)
-        let answer = try #require(own.answer([4], to: mark))
+        let response = try #require(own.response([4], to: mark))
         let asking = try Support.opener(Support.sender, .insecure)
-        #expect(asking.answer(answer, to: request.mark).payload == [4])
-        #expect(asking.answer(answer, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal))
+        #expect(asking.response(response, to: request.mark).payload == [4])
+        #expect(asking.response(response, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal))
     }
 }

@@ -8,7 +8,7 @@ struct SealFuzzTests {
 
     @Test("random, truncated, spliced and mutated bytes change no state")
     func changesNothing() async throws {
-        try await tryInputs(150) { maker in
+        try await checkProperty(150) { maker in
             let opener = try Support.opener()
             let sealer = try Support.sealer()
             let other = try Support.sealer(MemberIdentity(name: "lb-3", epoch: 7))
@@ -20,10 +20,10 @@ struct SealFuzzTests {
             for _ in 0..<100 {
                 let bytes = mutant(of: samples, &maker)
                 guard !samples.contains(bytes) else { continue }
-                try #require(opener.packet(bytes).fault != nil)
-                try #require(opener.request(bytes).fault != nil)
-                try #require(opener.answer(bytes, to: mark).fault != nil)
-                _ = opener.foresee(bytes, as: .request, answering: nil)
+                try #require(opener.packet(bytes).dropReason != nil)
+                try #require(opener.request(bytes).dropReason != nil)
+                try #require(opener.response(bytes, to: mark).dropReason != nil)
+                _ = opener.precheck(bytes, as: .request, respondingTo: nil)
             }
             try #require(opener.senderCount == 0)
             try #require(opener.packet(samples[0]).payload != nil)
@@ -31,21 +31,21 @@ struct SealFuzzTests {
     }
 
     @Test("an invalid frame is detected from its header")
-    func foreseesDrops() throws {
+    func prechecksHeader() throws {
         let sealer = try Support.sealer()
         let stranger = try Support.sealer(Support.sender, .sealed(Support.ring(50)))
         let opener = try Support.opener()
         let payload = [UInt8](repeating: 1, count: 5_000)
         let good = try #require(sealer.request(payload)).frame
         let bad = try #require(stranger.request(payload)).frame
-        func foresee(_ bytes: [UInt8]) -> PacketDropReason? {
-            opener.foresee(Array(bytes.prefix(SealHeader.sizeMax)), as: .request, answering: nil)
+        func precheck(_ bytes: [UInt8]) -> PacketDropReason? {
+            opener.precheck(Array(bytes.prefix(SealHeader.sizeMax)), as: .request, respondingTo: nil)
         }
-        #expect(foresee(good) == nil)
-        #expect(foresee(bad) == .unknownKey)
-        #expect(foresee(Array("GET / HTTP/1.1".utf8) + payload) == .foreign)
+        #expect(precheck(good) == nil)
+        #expect(precheck(bad) == .unknownKey)
+        #expect(precheck(Array("GET / HTTP/1.1".utf8) + payload) == .foreign)
         #expect(opener.request(good).payload == payload)
-        #expect(foresee(good) == .replayed)
+        #expect(precheck(good) == .replayed)
     }
 
     private func mutant(of samples: [[UInt8]], _ maker: inout FuzzInputGenerator) -> [UInt8] {

@@ -23,7 +23,7 @@ enum SealingSupport {
         _ security: ClusterSecurity? = nil
     ) throws -> Sealer {
         let security = try security ?? .sealed(ring(0))
-        return Sealer(PacketSealer(own: own, cluster: cluster, security: security, transferMax: transferMax))
+        return Sealer(PacketSealer(local: own, cluster: cluster, security: security, transferMax: transferMax))
     }
 
     static func opener(
@@ -35,7 +35,7 @@ enum SealingSupport {
         let security = try security ?? .sealed(ring(0))
         return Opener(
             PacketOpener(
-                own: own,
+                local: own,
                 cluster: cluster,
                 security: security,
                 transferMax: transferMax,
@@ -55,7 +55,7 @@ enum SealingSupport {
         func replaceKeys(_ ring: KeyRing) { sealer.replaceKeys(ring) }
         func packet(_ payload: [UInt8]) -> [UInt8]? { sealer.packet(payload) }
         func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? { sealer.request(payload) }
-        func answer(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? { sealer.answer(payload, to: request) }
+        func response(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? { sealer.response(payload, to: request) }
     }
 
     /// Wraps an opener in a class, since `#expect` cannot call mutating methods.
@@ -70,9 +70,9 @@ enum SealingSupport {
         func begin(as own: MemberIdentity) { opener.begin(as: own) }
         func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult { opener.packet(bytes, now: now) }
         func request(_ bytes: [UInt8]) -> PacketOpenResult { opener.request(bytes) }
-        func answer(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult { opener.answer(bytes, to: request) }
-        func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealedMessageID?) -> PacketDropReason? {
-            opener.foresee(bytes, as: kind, answering: request)
+        func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult { opener.response(bytes, to: request) }
+        func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason? {
+            opener.precheck(bytes, as: kind, respondingTo: request)
         }
     }
 

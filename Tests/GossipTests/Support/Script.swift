@@ -14,28 +14,28 @@ enum DecodedGossipMessage: Equatable {
     case addition(BackendOverride)
     case load(LoadMessage)
     case relayedLoad(MemberIdentity, LoadMessage)
-    case digest(Digest, isAnswer: Bool)
+    case digest(Digest, isResponse: Bool)
     case stateRequest(TransferSections)
-    case stateAnswer(TransferSections)
+    case stateResponse(TransferSections)
     case streamPing(Ping.Target)
     case streamAck
-    case opinions(MemberIdentity, [HealthReport])
+    case healthReports(MemberIdentity, [HealthReport])
     case pathRequest(ConnectivityRequest)
-    case pathAnswer(ConnectivityResponse)
+    case pathResponse(ConnectivityResponse)
     case nameRequest(PeerLookupResult.Question)
-    case nameAnswer(PeerLookupResult.Question, PeerLookupResult)
+    case nameResponse(PeerLookupResult.Question, PeerLookupResult)
     case certificateDigest(UInt64)
-    case certificates([UInt8], isAnswer: Bool)
-    case inquiry([UInt8], isResponse: Bool)
+    case certificates([UInt8], isResponse: Bool)
+    case peerQuery([UInt8], isResponse: Bool)
     case padding(Int)
     case unreadable(UInt8)
 
     /// All messages of a payload.
     static func all(_ payload: [UInt8]) -> [DecodedGossipMessage] {
         guard var reader = PayloadReader(payload) else { return [] }
-        var said: [DecodedGossipMessage] = []
-        while let kind = reader.next() { said.append(read(kind, &reader) ?? .unreadable(kind)) }
-        return said
+        var messages: [DecodedGossipMessage] = []
+        while let kind = reader.next() { messages.append(read(kind, &reader) ?? .unreadable(kind)) }
+        return messages
     }
 
     private static func read(_ number: UInt8, _ reader: inout PayloadReader) -> DecodedGossipMessage? {
@@ -48,36 +48,36 @@ enum DecodedGossipMessage: Equatable {
         case .pingRequest: return reader.pingRequest().map(DecodedGossipMessage.pingRequest)
         case .member: return reader.memberHead().flatMap { reader.member(after: $0) }.map(DecodedGossipMessage.member)
         case .override: return reader.override().map(DecodedGossipMessage.override)
-        case .addition: return reader.decision(.addition).map(DecodedGossipMessage.addition)
+        case .addition: return reader.backendOverride(.addition).map(DecodedGossipMessage.addition)
         case .load: return reader.load().map(DecodedGossipMessage.load)
         case .relayedLoad:
             guard let identity = reader.identity(), let part = reader.load() else { return nil }
             return .relayedLoad(identity, part)
-        case .digest: return reader.digest().map { .digest($0.digest, isAnswer: $0.isAnswer) }
+        case .digest: return reader.digest().map { .digest($0.digest, isResponse: $0.isAnswer) }
         case .stateRequest: return reader.byte().map { .stateRequest(TransferSections(rawValue: $0)) }
-        case .stateAnswer: return reader.byte().map { .stateAnswer(TransferSections(rawValue: $0)) }
+        case .stateResponse: return reader.byte().map { .stateResponse(TransferSections(rawValue: $0)) }
         case .streamPing: return reader.target().map(DecodedGossipMessage.streamPing)
         case .streamAck: return .streamAck
-        case .opinions:
-            guard let identity = reader.identity(), let opinions = reader.opinions() else { return nil }
-            return .opinions(identity, opinions)
+        case .healthReports:
+            guard let identity = reader.identity(), let healthReports = reader.healthReports() else { return nil }
+            return .healthReports(identity, healthReports)
         case .pathRequest: return reader.pathRequest().map(DecodedGossipMessage.pathRequest)
-        case .pathAnswer: return reader.pathAnswer().map(DecodedGossipMessage.pathAnswer)
+        case .pathResponse: return reader.pathResponse().map(DecodedGossipMessage.pathResponse)
         case .nameRequest: return reader.nameQuestion().map(DecodedGossipMessage.nameRequest)
-        case .nameAnswer:
+        case .nameResponse:
             guard let question = reader.nameQuestion(), let list = reader.nameList() else { return nil }
-            return .nameAnswer(question, list)
-        case .inquiry, .inquiryAnswer: return .inquiry(reader.body, isResponse: kind == .inquiryAnswer)
+            return .nameResponse(question, list)
+        case .peerQuery, .peerQueryResponse: return .peerQuery(reader.body, isResponse: kind == .peerQueryResponse)
         case .certificateDigest: return reader.fixed64().map(DecodedGossipMessage.certificateDigest)
-        case .certificateRequest, .certificateAnswer:
-            return .certificates(reader.body, isAnswer: kind == .certificateAnswer)
+        case .certificateRequest, .certificateResponse:
+            return .certificates(reader.body, isResponse: kind == .certificateResponse)
         }
     }
 
     var ping: Ping? { if case .ping(let ping) = self { ping } else { nil } }
     var ack: UInt64? { if case .ack(let sequence) = self { sequence } else { nil } }
     var member: MemberRecord? { if case .member(let record) = self { record } else { nil } }
-    var decision: BackendOverride? { if case .override(let decision) = self { decision } else { nil } }
+    var backendOverride: BackendOverride? { if case .override(let backendOverride) = self { backendOverride } else { nil } }
     var addition: BackendOverride? { if case .addition(let addition) = self { addition } else { nil } }
     var isStreamPing: Bool { if case .streamPing = self { true } else { false } }
     var load: LoadMessage? { if case .load(let part) = self { part } else { nil } }
@@ -95,12 +95,12 @@ extension [UInt8] {
 extension PayloadWriter {
     /// Appends an override about a weight or a drain.
     @discardableResult
-    mutating func override(_ decision: BackendOverride, wall: UInt64? = nil) -> Bool { self.decision(decision, wall: wall) }
+    mutating func override(_ backendOverride: BackendOverride, wall: UInt64? = nil) -> Bool { self.backendOverride(backendOverride, wall: wall) }
 }
 
 extension PayloadReader {
     /// Reads an override about a weight or a drain.
-    mutating func override(wall: UInt64? = nil) -> BackendOverride? { decision(.override, wall: wall) }
+    mutating func override(wall: UInt64? = nil) -> BackendOverride? { backendOverride(.override, wall: wall) }
 }
 
 /// Drives one gossip machine, with the test acting as all other members and the clock.
@@ -114,21 +114,21 @@ struct GossipHarness {
     var wallOffset: Int64 = 0
     var wake: Duration?
     /// All effects so far, except for timers.
-    var done: [GossipEffect] = []
+    var recorded: [GossipEffect] = []
 
     /// The default settings, without link checks (tested separately) or the discovery timeout.
     static let settings: GossipSettings = {
         var settings = GossipSettings()
         settings.linkInterval = .seconds(1 << 40)
-        settings.findTime = .zero
+        settings.discoveryTimeout = .zero
         return settings
     }()
 
-    init(settings: GossipSettings = GossipHarness.settings, facts: MemberMetadata = MemberMetadata(host: "h"), seed: UInt64 = 7) {
+    init(settings: GossipSettings = GossipHarness.settings, metadata: MemberMetadata = MemberMetadata(host: "h"), seed: UInt64 = 7) {
         machine = GossipMachine(
-            own: Self.own,
+            local: Self.own,
             address: Self.address(0),
-            facts: facts,
+            metadata: metadata,
             settings: settings,
             seed: seed
         )
@@ -141,11 +141,11 @@ struct GossipHarness {
         seeds: [PeerAddress] = [],
         seed: UInt64 = 7
     ) -> GossipHarness {
-        var script = GossipHarness(settings: settings, seed: seed)
-        script.step(.start(seeds: seeds))
-        for index in 0..<count { script.hear(index + 1) { $0.member(record(index + 1)) } }
-        script.done = []
-        return script
+        var harness = GossipHarness(settings: settings, seed: seed)
+        harness.step(.start(seeds: seeds))
+        for index in 0..<count { harness.deliver(index + 1) { $0.member(record(index + 1)) } }
+        harness.recorded = []
+        return harness
     }
 
     static func address(_ index: Int) -> PeerAddress { GossipTestNetwork.address(index) }
@@ -168,7 +168,7 @@ struct GossipHarness {
             incarnation: incarnation,
             state: state,
             address: address(index),
-            facts: MemberMetadata(host: "h\(index)"),
+            metadata: MemberMetadata(host: "h\(index)"),
             accuser: accuser.map { HashMixer.hash("m\($0)") } ?? 0
         )
     }
@@ -181,12 +181,12 @@ struct GossipHarness {
     /// Sends one event to the machine.
     @discardableResult
     mutating func step(_ event: GossipEvent) -> [GossipEffect] {
-        note(machine.step(now: moment, event: event))
+        track(machine.step(now: moment, event: event))
     }
 
     /// Delivers a packet of `m<index>`.
     @discardableResult
-    mutating func hear(
+    mutating func deliver(
         _ index: Int,
         from source: PeerAddress? = nil,
         epoch: UInt64 = 0,
@@ -204,13 +204,13 @@ struct GossipHarness {
         _ write: (inout PayloadWriter) -> Void
     ) -> (answer: [DecodedGossipMessage]?, effects: [GossipEffect]) {
         let sender = MemberIdentity(name: "m\(index)", epoch: Self.wallStart + epoch)
-        let (answer, effects) = machine.answer(now: moment, request: .payload(write), sender: sender)
-        return (answer.map(DecodedGossipMessage.all), note(effects))
+        let (response, effects) = machine.respond(now: moment, request: .payload(write), sender: sender)
+        return (response.map(DecodedGossipMessage.all), track(effects))
     }
 
     /// Advances time, firing timers until `duration` passes or an effect satisfies `isOver`, and returns the effects.
     @discardableResult
-    mutating func pass(_ duration: Duration, until isOver: (GossipEffect) -> Bool = { _ in false }) -> [GossipEffect] {
+    mutating func advance(_ duration: Duration, until isOver: (GossipEffect) -> Bool = { _ in false }) -> [GossipEffect] {
         let end = now + duration
         var effects: [GossipEffect] = []
         while let next = wake, next <= end {
@@ -224,12 +224,12 @@ struct GossipHarness {
         return effects
     }
 
-    private mutating func note(_ effects: [GossipEffect]) -> [GossipEffect] {
+    private mutating func track(_ effects: [GossipEffect]) -> [GossipEffect] {
         var rest: [GossipEffect] = []
         for effect in effects {
             if case .wake(let at) = effect { wake = at } else { rest.append(effect) }
         }
-        done += rest
+        recorded += rest
         return rest
     }
 
@@ -252,13 +252,13 @@ extension [GossipEffect] {
     /// The messages that were sent to `m<index>`.
     func sent(to index: Int) -> [DecodedGossipMessage] { sent(to: GossipHarness.address(index)) }
     /// The addresses that packets were sent to, in order.
-    var addressees: [PeerAddress] {
+    var destinations: [PeerAddress] {
         compactMap { if case .send(_, let address) = $0 { address } else { nil } }
     }
     /// Sizes of the payloads sent.
     var sizes: [Int] { compactMap { if case .send(let payload, _) = $0 { payload.count } else { nil } } }
     /// All messages that were sent.
-    var said: [DecodedGossipMessage] {
+    var messages: [DecodedGossipMessage] {
         flatMap { effect -> [DecodedGossipMessage] in if case .send(let payload, _) = effect { DecodedGossipMessage.all(payload) } else { [] } }
     }
     var exchanges: [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])] {
@@ -266,12 +266,12 @@ extension [GossipEffect] {
             if case .exchange(let id, let to, let request) = $0 { (id, to, DecodedGossipMessage.all(request)) } else { nil }
         }
     }
-    var notes: [GossipLogEvent] { compactMap { if case .note(let note) = $0 { note } else { nil } } }
+    var notes: [GossipLogEvent] { compactMap { if case .log(let note) = $0 { note } else { nil } } }
     var views: [ClusterView] { compactMap { if case .publish(let view) = $0 { view } else { nil } } }
-    var gone: [MemberIdentity] { compactMap { if case .gone(let identity) = $0 { identity } else { nil } } }
-    var kept: [[BackendOverride]] { compactMap { if case .keep(let decisions) = $0 { decisions } else { nil } } }
-    var opinions: [MemberIdentity: [HealthReport]] {
-        reduce(into: [:]) { if case .opinions(let from, let list) = $1 { $0[from, default: []] += list } }
+    var gone: [MemberIdentity] { compactMap { if case .memberGone(let identity) = $0 { identity } else { nil } } }
+    var kept: [[BackendOverride]] { compactMap { if case .persist(let overrides) = $0 { overrides } else { nil } } }
+    var healthReports: [MemberIdentity: [HealthReport]] {
+        reduce(into: [:]) { if case .healthReports(let from, let list) = $1 { $0[from, default: []] += list } }
     }
     var loads: [(from: MemberIdentity, report: LoadReport)] {
         compactMap { if case .load(let from, let report) = $0 { (from, report) } else { nil } }

@@ -5,7 +5,7 @@ import Testing
 @Suite("Response URL rewriting")
 struct ResponseURLRewriteTests {
     /// The rewritten header as seen by a client that requested `shop.example:8080`.
-    private func field(
+    private func header(
         _ line: String,
         _ scope: ResponseURLRewrite.Scope = .all,
         client: String? = "/shop",
@@ -15,16 +15,16 @@ struct ResponseURLRewriteTests {
         isBackendSecure: Bool = false
     ) -> String {
         let path = backend.map { PathRewrite(prefix: $0, replacing: client ?? "/") }
-        return field(
+        return header(
             line,
             by: ResponseURLRewrite(scope, prefix: client),
-            RequestChanges(fields: nil, host: host, path: path),
+            RequestChanges(headers: nil, host: host, path: path),
             isSecure: isSecure,
             isBackendSecure: isBackendSecure
         )
     }
 
-    private func field(
+    private func header(
         _ line: String,
         by rewrite: ResponseURLRewrite,
         _ changes: RequestChanges?,
@@ -57,31 +57,31 @@ struct ResponseURLRewriteTests {
     )
     func hosts(location: String, expected: String?) {
         for name in ["Location", "content-location"] {
-            #expect(field("\(name): \(location)", .hosts) == "\(name): \(expected ?? location)")
-            #expect(field("\(name): \(location)", .nothing) == "\(name): \(location)")
+            #expect(header("\(name): \(location)", .hosts) == "\(name): \(expected ?? location)")
+            #expect(header("\(name): \(location)", .nothing) == "\(name): \(location)")
         }
     }
 
     @Test("paths are not mapped back without a prefix rewrite")
     func paths() {
-        #expect(field("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")
-        let whole = RequestChanges(fields: nil, host: "a", path: PathRewrite(whole: "/index"))
-        #expect(field("Location: http://a/x", by: ResponseURLRewrite(.all), whole) == "Location: http://a/x")
+        #expect(header("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")
+        let whole = RequestChanges(headers: nil, host: "a", path: PathRewrite(whole: "/index"))
+        #expect(header("Location: http://a/x", by: ResponseURLRewrite(.all), whole) == "Location: http://a/x")
     }
 
     @Test("a path that looks like a host does not become one", arguments: ["//evil.example/", "/\\evil.example"])
     func slashes(path: String) {
-        #expect(field("Location: http://app.internal:81\(path)", .hosts, backend: nil) == "Location: /.\(path)")
+        #expect(header("Location: http://app.internal:81\(path)", .hosts, backend: nil) == "Location: /.\(path)")
     }
 
     @Test("redirects work with backends that require HTTPS and with those unaware of TLS")
     func schemes() {
         let secure = "Location: https://app.internal:81/x"
-        #expect(field(secure, .hosts) == "Location: https://shop.example/shop/x")
-        #expect(field(secure, .hosts, isSecure: true) == "Location: /shop/x")
-        #expect(field(secure, .hosts, isBackendSecure: true) == "Location: /shop/x")
-        #expect(field("Location: http://app.internal:81/x", .hosts, isSecure: true) == "Location: /shop/x")
-        let port = field("Location: https://app.internal/x", .hosts, host: "app.internal:443")
+        #expect(header(secure, .hosts) == "Location: https://shop.example/shop/x")
+        #expect(header(secure, .hosts, isSecure: true) == "Location: /shop/x")
+        #expect(header(secure, .hosts, isBackendSecure: true) == "Location: /shop/x")
+        #expect(header("Location: http://app.internal:81/x", .hosts, isSecure: true) == "Location: /shop/x")
+        let port = header("Location: https://app.internal/x", .hosts, host: "app.internal:443")
         #expect(port == "Location: https://shop.example/shop/x")
     }
 
@@ -97,8 +97,8 @@ struct ResponseURLRewriteTests {
         ]
     )
     func plainPaths(location: String, backend: String, expected: String) {
-        #expect(field("Location: \(location)", backend: backend, host: nil) == "Location: \(expected)")
-        #expect(field("Location: \(location)", .hosts, backend: backend, host: nil) == "Location: \(location)")
+        #expect(header("Location: \(location)", backend: backend, host: nil) == "Location: \(expected)")
+        #expect(header("Location: \(location)", .hosts, backend: backend, host: nil) == "Location: \(location)")
     }
 
     @Test(
@@ -109,7 +109,7 @@ struct ResponseURLRewriteTests {
         ]
     )
     func refresh(value: String, expected: String) {
-        #expect(field("Refresh: \(value)") == "Refresh: \(expected)")
+        #expect(header("Refresh: \(value)") == "Refresh: \(expected)")
     }
 
     @Test(
@@ -122,9 +122,9 @@ struct ResponseURLRewriteTests {
         ]
     )
     func cookies(value: String, expected: String) {
-        #expect(field("Set-Cookie: \(value)") == "Set-Cookie: \(expected)")
+        #expect(header("Set-Cookie: \(value)") == "Set-Cookie: \(expected)")
         let path = value.contains("app.") || value.contains("App.") ? expected : value
-        #expect(field("Set-Cookie: \(value)", .hosts) == "Set-Cookie: \(path)")
+        #expect(header("Set-Cookie: \(value)", .hosts) == "Set-Cookie: \(path)")
     }
 
     @Test(
@@ -173,7 +173,7 @@ struct ResponseURLRewriteTests {
             ("Set-Cookie: a=b; Domain=OLD.example; Path=/two/x", "Set-Cookie: a=b; Domain=new.example; Path=/x"),
             ("Set-Cookie: a=b; Domain=gone", "Set-Cookie: a=b"),
         ] {
-            #expect(field(line, by: rewrite, nil) == expected)
+            #expect(header(line, by: rewrite, nil) == expected)
         }
     }
 }

@@ -20,7 +20,7 @@ struct CompressionRulesTests {
     ) -> (isEncoded: Bool, lines: [String]) {
         let head = "HTTP/1.1 \(status) X\r\n" + lines.map { "\($0)\r\n" }.joined() + "\r\n"
         let verdict = Array(head.utf8).withUnsafeBytes {
-            Self.rules.verdict(on: $0, coding: coding, hasBody: hasBody, known: Array(known.utf8))
+            Self.rules.action(on: $0, coding: coding, hasBody: hasBody, cachedETags: Array(known.utf8))
         }
         func text(_ head: [UInt8]) -> [String] {
             let text = String(decoding: head, as: UTF8.self)
@@ -28,8 +28,8 @@ struct CompressionRulesTests {
             return text.split(separator: "\r\n").dropFirst().map(String.init)
         }
         switch verdict {
-        case .leave: return (false, lines)
-        case .mark(let head): return (false, text(head))
+        case .passThrough: return (false, lines)
+        case .replaceHead(let head): return (false, text(head))
         case .encode(let head): return (true, text(head))
         }
     }
@@ -50,7 +50,7 @@ struct CompressionRulesTests {
     }
 
     @Test("existing chunked encoding, weak ETags and Vary are preserved")
-    func halfDone() {
+    func alreadyChunked() {
         let lines = [
             "Content-Type: application/ld+json", "ETag: W/\"a\"", "Vary: origin, accept-encoding",
             "Transfer-Encoding: chunked",
@@ -81,7 +81,7 @@ struct CompressionRulesTests {
             "Content-Digest: x", "Repr-Digest: x",
         ]
     )
-    func left(line: String) {
+    func notCompressed(line: String) {
         let lines = ["Content-Type: text/html", line]
         #expect(compressed(lines).lines == lines)
     }
@@ -93,13 +93,13 @@ struct CompressionRulesTests {
     }
 
     @Test(arguments: [206, 204])
-    func ranges_and_empty_answers_stay(status: Int) {
+    func ranges_and_empty_responses_stay(status: Int) {
         let lines = ["Content-Type: text/html", "ETag: \"a\""]
         #expect(compressed(lines, status: status).lines == lines)
     }
 
     @Test("a 304 keeps the ETag of the client's cached copy")
-    func renewal() {
+    func notModified() {
         let lines = ["X: y", "ETag: \"a\"", "Z: z"]
         for tag in ["\"a~gzip\"", "\"a~zstd\"", "W/\"a\"", "W/\"a~gzip\""] {
             let known = compressed(lines, status: 304, known: "\"b\", \(tag) ,\"c~gzip\"")
@@ -124,7 +124,7 @@ struct CompressionRulesTests {
     )
     func restored(lines: String, expected: String) {
         func head(_ lines: String) -> [UInt8] { Array("GET / HTTP/1.1\r\nHost: a\r\n\(lines)\r\nZ: z\r\n\r\n".utf8) }
-        #expect(head(lines).withUnsafeBytes { CompressedETag.restored($0) } == head(expected))
+        #expect(head(lines).withUnsafeBytes { CompressedETag.restoringOriginals($0) } == head(expected))
     }
 
     @Test(
@@ -137,6 +137,6 @@ struct CompressionRulesTests {
     )
     func notRestored(lines: String) {
         let head = Array("GET / HTTP/1.1\r\n\(lines)\r\n\r\n".utf8)
-        #expect(head.withUnsafeBytes { CompressedETag.restored($0) } == nil)
+        #expect(head.withUnsafeBytes { CompressedETag.restoringOriginals($0) } == nil)
     }
 }

@@ -39,7 +39,7 @@ struct NegotiationTests {
             "application/rss+xml, application/xml;q=0.9, text/html;q=0.2, */*;q=0.1",
         ]
         for accept in browsers + programs {
-            let isWanted = Array(accept.utf8).withUnsafeBytes(ResponseFormat.isPageWanted)
+            let isWanted = Array(accept.utf8).withUnsafeBytes(ResponseFormat.prefersHTML)
             #expect(isWanted == browsers.contains(accept), "\(accept)")
         }
     }

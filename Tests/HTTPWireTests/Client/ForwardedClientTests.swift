@@ -11,16 +11,16 @@ struct ForwardedClientResolverTests {
         IPNetwork(IPAddress(high: 0x2001_0DB8_0001_0000, low: 0), prefix: 48),
     ])
 
-    private func client(_ fields: String..., peer: String? = "10.0.0.1") throws -> String? {
-        try sender(fields, peer: peer).address?.text
+    private func client(_ headers: String..., peer: String? = "10.0.0.1") throws -> String? {
+        try sender(headers, peer: peer).address?.text
     }
 
-    private func sender(_ fields: [String], peer: String? = "10.0.0.1", trust: TrustedForwardingHeaders = []) throws -> RequestClient
+    private func sender(_ headers: [String], peer: String? = "10.0.0.1", trust: TrustedForwardingHeaders = []) throws -> RequestClient
     {
-        let text = "GET / HTTP/1.1\r\nHost: a\r\n" + fields.map { $0 + "\r\n" }.joined() + "\r\n"
+        let text = "GET / HTTP/1.1\r\nHost: a\r\n" + headers.map { $0 + "\r\n" }.joined() + "\r\n"
         let head = try #require(ParsedHead(request: text))
         var peer = RequestClient(address: peer.flatMap { IPAddress($0) }, port: 9)
-        peer.trust = trust.union(.forwarded)
+        peer.trustedHeaders = trust.union(.forwarded)
         return ForwardedClientResolver.client(head.parser, in: head.guarded.bytes, peer: peer, trusted: Self.trusted)
     }
 
@@ -49,16 +49,16 @@ struct ForwardedClientResolverTests {
         #expect(try sender([#"Forwarded: for="[2001:db8:2::7]:4711""#]).port == 4_711)
         #expect(try sender(["X-Forwarded-For: 203.0.113.9"]).port == 0)
         #expect(try sender([]).port == 9)
-        #expect(try sender(["X-Forwarded-Port: 8443"]).askedPort == 0)
-        #expect(try sender(["X-Forwarded-Port: 8443"], trust: .port).askedPort == 8_443)
+        #expect(try sender(["X-Forwarded-Port: 8443"]).requestedPort == 0)
+        #expect(try sender(["X-Forwarded-Port: 8443"], trust: .port).requestedPort == 8_443)
     }
 
     @Test("X-Real-IP is used only if trusted, and then takes precedence")
     func realIP() throws {
-        let fields = ["X-Forwarded-For: 203.0.113.9", "X-Real-IP: 192.0.2.7"]
-        #expect(try sender(fields).text == "203.0.113.9")
-        #expect(try sender(fields, trust: .realIP).text == "192.0.2.7")
-        #expect(try sender(["X-Forwarded-For: 203.0.113.9", "X-Real-IP: x"], trust: .realIP).text == "203.0.113.9")
+        let headers = ["X-Forwarded-For: 203.0.113.9", "X-Real-IP: 192.0.2.7"]
+        #expect(try sender(headers).addressString == "203.0.113.9")
+        #expect(try sender(headers, trust: .realIP).addressString == "192.0.2.7")
+        #expect(try sender(["X-Forwarded-For: 203.0.113.9", "X-Real-IP: x"], trust: .realIP).addressString == "203.0.113.9")
     }
 
     @Test("the client is the rightmost untrusted address")
@@ -131,11 +131,11 @@ struct ForwardedClientResolverTests {
     }
 
     @Test("the rightmost untrusted hop is the client in any chain format")
-    func chainTrials() async throws {
+    func chainFuzz() async throws {
         let (trusted, strangers) = (["10.1.1.1", "10.2.2.2", "2001:db8:1::5"], ["203.0.113.9", "2001:db8:2::7"])
-        try await tryInputs(2_000) { maker in
-            let hops = (0...maker.below(6)).map { _ in
-                maker.chance(60) ? maker.element(trusted) : maker.element(strangers + ["unknown", "_x", "", "1.2.3"])
+        try await checkProperty(2_000) { generator in
+            let hops = (0...generator.below(6)).map { _ in
+                generator.chance(60) ? generator.element(trusted) : generator.element(strangers + ["unknown", "_x", "", "1.2.3"])
             }
             var expected = "10.0.0.1"
             for hop in hops.reversed() {
@@ -146,8 +146,8 @@ struct ForwardedClientResolverTests {
             // Separated by commas or by lines, with whitespace and with ports.
             var value = ""
             for (index, hop) in hops.enumerated() {
-                if index > 0 { value += maker.element([",", ", ", " ,\t", "\r\nX-Forwarded-For: "]) }
-                let hasPort = IPAddress(hop) != nil && maker.chance(30)
+                if index > 0 { value += generator.element([",", ", ", " ,\t", "\r\nX-Forwarded-For: "]) }
+                let hasPort = IPAddress(hop) != nil && generator.chance(30)
                 value += hasPort ? (hop.contains(":") ? "[\(hop)]:81" : "\(hop):81") : hop
             }
             try #require(try client("X-Forwarded-For: \(value)") == expected, "\(value)")
@@ -155,11 +155,11 @@ struct ForwardedClientResolverTests {
     }
 
     @Test("random headers cause no out-of-bounds reads and always yield a client")
-    func noiseTrials() async throws {
+    func noiseFuzz() async throws {
         let signs = #"10.29:[]",;= for\x"#.map(String.init)
-        try await tryInputs(4_000) { maker in
-            let name = maker.element(["X-Forwarded-For", "Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"])
-            try #require(try client("\(name): \(maker.text(of: signs, below: 40))") != nil)
+        try await checkProperty(4_000) { generator in
+            let name = generator.element(["X-Forwarded-For", "Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"])
+            try #require(try client("\(name): \(generator.text(of: signs, below: 40))") != nil)
         }
     }
 }

@@ -39,11 +39,11 @@ struct IPAddressTests {
     func noAddress(_ text: String) { #expect(IPAddress(text) == nil) }
 
     @Test("addresses survive a format and parse round trip")
-    func roundTrials() async throws {
-        try await tryInputs(2_000) { maker in
+    func roundFuzz() async throws {
+        try await checkProperty(2_000) { generator in
             // Many zero groups, so that there is something to shorten.
             func half() -> UInt64 {
-                (0..<4).reduce(0) { half, _ in half << 16 | UInt64(maker.chance(50) ? 0 : maker.below(1 << 16)) }
+                (0..<4).reduce(0) { half, _ in half << 16 | UInt64(generator.chance(50) ? 0 : generator.below(1 << 16)) }
             }
             let written = IPAddress(high: half(), low: half())
             try #require(IPAddress(written.text) == written)
@@ -51,15 +51,15 @@ struct IPAddressTests {
     }
 
     @Test("parsing agrees with the system parser")
-    func referenceTrials() async throws {
+    func referenceFuzz() async throws {
         let samples = [
             "192.0.2.1", "::ffff:192.0.2.1", "2001:db8::1:0:0:1", "1:2:3:4:5:6:7:8", "::", "fe80::a",
             "1:2:3:4:5:6:1.2.3.4",
         ]
         let pieces = [":", "::", ".", "0", "00", "1", "f", "255", "256", "g", " ", "%", "/", ":0:0:"]
-        try await tryInputs(5_000) { maker in
+        try await checkProperty(5_000) { generator in
             let text = String(
-                decoding: maker.mutated(Array(maker.element(samples).utf8), changes: 3, pieces: pieces),
+                decoding: generator.mutated(Array(generator.element(samples).utf8), changes: 3, pieces: pieces),
                 as: UTF8.self
             )
             // The system reads up to a zero byte.
@@ -93,7 +93,7 @@ struct IPAddressTests {
         #expect(try !contains("2001:db8::", 65, "2001:db8::8000:0:0:0"))
         #expect(try contains("::", 0, "2001:db8::1"))
         #expect(try !contains("::", 0, "10.0.0.1"))
-        #expect(AddressSet([], hasUnix: true).contains(nil))
+        #expect(AddressSet([], includesUnixSockets: true).contains(nil))
         #expect(!AddressSet([IPNetwork(try address("0.0.0.0"), prefix: 0)]).contains(nil))
     }
 }

@@ -31,10 +31,10 @@ struct ProxyProtocolHeaderTests {
     @Test("a v1 header gives source and destination and leaves the following bytes")
     func line() throws {
         let four = "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\n"
-        let expected = ProxyProtocolHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
+        let expected = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
         #expect(Self.parse(latin1(four + "GET / HTTP/1.1\r\n")) == .complete(expected, length: four.utf8.count))
         let six = "PROXY TCP6 2001:db8::1 ::ffff:198.51.100.2 0 65535\r\n"
-        let other = ProxyProtocolHeader(route: try Self.route("2001:db8::1", 0, "198.51.100.2", 65_535))
+        let other = ProxyProtocolHeader(endpoints: try Self.route("2001:db8::1", 0, "198.51.100.2", 65_535))
         #expect(Self.parse(latin1(six)) == .complete(other, length: six.utf8.count))
     }
 
@@ -45,7 +45,7 @@ struct ProxyProtocolHeaderTests {
             "PROXY UNKNOWN\tx\r\n", "PROXY UNKNOWN\r\r\n",
         ] {
             let bytes = latin1(line)
-            #expect(Self.parse(bytes) == .complete(ProxyProtocolHeader(route: nil), length: bytes.count))
+            #expect(Self.parse(bytes) == .complete(ProxyProtocolHeader(endpoints: nil), length: bytes.count))
         }
     }
 
@@ -69,7 +69,7 @@ struct ProxyProtocolHeaderTests {
     @Test("a v1 header is limited to 107 bytes")
     func longLine() {
         let longest = "PROXY UNKNOWN " + String(repeating: "x", count: 91) + "\r\n"
-        #expect(Self.parse(latin1(longest)) == .complete(ProxyProtocolHeader(route: nil), length: 107))
+        #expect(Self.parse(latin1(longest)) == .complete(ProxyProtocolHeader(endpoints: nil), length: 107))
         let longer = "PROXY UNKNOWN " + String(repeating: "x", count: 92) + "\r\n"
         #expect(Self.parse(latin1(longer)) == .failed(.tooLong))
         #expect(Self.parse(latin1(String(longer.prefix(106)))) == .incomplete)
@@ -78,20 +78,20 @@ struct ProxyProtocolHeaderTests {
 
     @Test("a v2 header gives source and destination, and unknown TLVs are skipped")
     func binary() throws {
-        let expected = ProxyProtocolHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
+        let expected = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
         let plain = Self.binary(0x21, 0x11, Self.v4)
         #expect(Self.parse(plain + latin1("GET /")) == .complete(expected, length: 28))
         let values: [UInt8] = [0x04, 0, 3, 1, 2, 3, 0xE0, 0xFF]
         #expect(Self.parse(Self.binary(0x21, 0x11, Self.v4 + values)) == .complete(expected, length: 36))
         let six = try #require(IPAddress("2001:db8::1")).bytes()
         let wide = Self.binary(0x21, 0x21, six + six + [0x30, 0x39, 0, 80])
-        let other = ProxyProtocolHeader(route: try Self.route("2001:db8::1", 12_345, "2001:db8::1", 80))
+        let other = ProxyProtocolHeader(endpoints: try Self.route("2001:db8::1", 12_345, "2001:db8::1", 80))
         #expect(Self.parse(wide) == .complete(other, length: 52))
     }
 
     @Test("LOCAL and non-TCP headers yield no addresses")
     func local() {
-        let nothing = ProxyProtocolHeader(route: nil)
+        let nothing = ProxyProtocolHeader(endpoints: nil)
         for (command, family, count) in [
             (0x20, 0x00, 0), (0x20, 0x11, 12), (0x20, 0xFF, 5), (0x21, 0x00, 0), (0x21, 0x00, 40), (0x21, 0x12, 12),
             (0x21, 0x22, 36), (0x21, 0x31, 216), (0x21, 0x10, 12), (0x21, 0x01, 7),
@@ -118,10 +118,10 @@ struct ProxyProtocolHeaderTests {
         let most = Array(repeating: UInt8(0), count: 65_535)
         #expect(
             Self.parse(Self.binary(0x21, 0x00, most))
-                == .complete(ProxyProtocolHeader(route: nil), length: ProxyProtocolHeader.lengthMax)
+                == .complete(ProxyProtocolHeader(endpoints: nil), length: ProxyProtocolHeader.lengthMax)
         )
         let value: [UInt8] = [0x02, 0xFF, 0xF0] + most.prefix(65_520)
-        let known = ProxyProtocolHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
+        let known = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
         #expect(Self.parse(Self.binary(0x21, 0x11, Self.v4 + value)) == .complete(known, length: 16 + 12 + 65_523))
         #expect(Self.parse(Self.signature + [0x21, 0x11, 0xFF, 0xFF]) == .incomplete)
     }
@@ -154,19 +154,19 @@ struct ProxyProtocolHeaderTests {
         let six = try Self.route("2001:db8::1", 1, "2001:db8::2", 2)
         for route in [route, six, nil] {
             for version in [ProxyProtocolHeader.Version.v1, .v2] {
-                let bytes = ProxyProtocolHeader(route: route).bytes(version)
+                let bytes = ProxyProtocolHeader(endpoints: route).bytes(version)
                 for count in 0..<bytes.count { #expect(Self.parse(Array(bytes[..<count])) == .incomplete) }
-                #expect(Self.parse(bytes) == .complete(ProxyProtocolHeader(route: route), length: bytes.count))
+                #expect(Self.parse(bytes) == .complete(ProxyProtocolHeader(endpoints: route), length: bytes.count))
             }
         }
     }
 
     @Test("serialized headers match the specification")
     func written() throws {
-        let four = ProxyProtocolHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
+        let four = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
         #expect(text(four.bytes(.v1)) == "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\n")
         #expect(four.bytes(.v2) == Self.binary(0x21, 0x11, Self.v4))
-        let mixed = ProxyProtocolHeader(route: try Self.route("192.0.2.1", 1, "2001:db8::1", 80))
+        let mixed = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 1, "2001:db8::1", 80))
         #expect(text(mixed.bytes(.v1)) == "PROXY TCP6 ::ffff:192.0.2.1 2001:db8::1 1 80\r\n")
         #expect(Self.parse(mixed.bytes(.v2)) == .complete(mixed, length: 52))
         #expect(ProxyProtocolHeader.local(.v2) == Self.signature + [0x20, 0, 0, 0])
@@ -174,7 +174,7 @@ struct ProxyProtocolHeaderTests {
     }
 
     @Test("mutated headers cause no out-of-bounds reads, and accepted ones round-trip")
-    func mutationTrials() async throws {
+    func mutationFuzz() async throws {
         let samples = [
             latin1("PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\nGET / HTTP/1.1\r\n"),
             latin1("PROXY TCP6 2001:db8::1 ::1 1 2\r\n"), latin1("PROXY UNKNOWN x\r\n"),
@@ -187,15 +187,15 @@ struct ProxyProtocolHeaderTests {
             ),
         ]
         let pieces = ["\r\n", " ", "\0", "\0\0", "\u{1}", "\u{2}", " 0", "::", "UNKNOWN", "TCP6"]
-        try await tryInputs(4_000) { maker in
-            let bytes = maker.mutated(maker.element(samples), pieces: pieces)
+        try await checkProperty(4_000) { generator in
+            let bytes = generator.mutated(generator.element(samples), pieces: pieces)
             switch Self.parse(bytes) {
             case .complete(let header, let length):
                 try #require(length <= min(bytes.count, ProxyProtocolHeader.lengthMax))
                 // Trailing bytes do not affect the result.
                 try #require(Self.parse(Array(bytes[..<length])) == .complete(header, length: length))
                 try #require(length == 0 || Self.parse(Array(bytes[..<(length - 1)])) == .incomplete)
-                let plain = ProxyProtocolHeader(route: header.route)
+                let plain = ProxyProtocolHeader(endpoints: header.endpoints)
                 for version in [ProxyProtocolHeader.Version.v1, .v2] {
                     let again = header.bytes(version)
                     try #require(Self.parse(again) == .complete(plain, length: again.count))

@@ -3,13 +3,13 @@ import Testing
 
 @Suite("Forwarding header rewriting")
 struct TrustedRewriteTests {
-    private func rewritten(_ fields: String, isTrusted: Bool, client: String = "10.0.0.1") throws -> [[String]] {
-        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
+    private func rewritten(_ headers: String, isTrusted: Bool, client: String = "10.0.0.1") throws -> [[String]] {
+        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
         let written = head.rewrittenRequest(client: client, isPeerTrusted: isTrusted)
-        return try #require(ParsedHead(request: written)).fields.filter { $0[0] != "Host" }
+        return try #require(ParsedHead(request: written)).headers.filter { $0[0] != "Host" }
     }
 
-    private static let said = """
+    private static let forwardingLines = """
         X-Forwarded-For: 203.0.113.9\r
         Forwarded: for=203.0.113.9\r
         X-Forwarded-Proto: https\r
@@ -26,7 +26,7 @@ struct TrustedRewriteTests {
     @Test("an untrusted peer's forwarding headers are replaced")
     func untrusted() throws {
         #expect(
-            try rewritten(Self.said, isTrusted: false) == [
+            try rewritten(Self.forwardingLines, isTrusted: false) == [
                 ["X-Forwardedness", "z"], ["X-Forwarded-For", "10.0.0.1"], ["X-Forwarded-Proto", "http"],
                 ["X-Forwarded-Host", "a"], ["X-Forwarded-Port", "80"], ["X-Real-IP", "10.0.0.1"],
                 ["Via", "1.1 apus"],
@@ -36,9 +36,9 @@ struct TrustedRewriteTests {
 
     @Test("a trusted proxy's headers are kept and its address is appended")
     func trusted() throws {
-        let fields = try rewritten(Self.said + "FORWARDED: by=z\r\n", isTrusted: true)
+        let headers = try rewritten(Self.forwardingLines + "FORWARDED: by=z\r\n", isTrusted: true)
         #expect(
-            fields == [
+            headers == [
                 ["X-Forwarded-Proto", "https"], ["X-Forwarded-Host", "shop.example"], ["X-Forwarded-By", "x"],
                 ["x-forwarded-client-cert", "y"], ["X-Forwardedness", "z"],
                 ["X-Forwarded-For", "203.0.113.9, 10.0.0.1"],
@@ -61,9 +61,9 @@ struct TrustedRewriteTests {
 
     @Test("Forwarded supplies the host and port when X-Forwarded headers are missing")
     func forwardedHost() throws {
-        let fields = try rewritten(#"Forwarded: for=203.0.113.9;host="shop.example:8443""# + "\r\n", isTrusted: true)
-        #expect(fields.contains(["X-Forwarded-Host", "shop.example:8443"]))
-        #expect(fields.contains(["X-Forwarded-Port", "8443"]))
+        let headers = try rewritten(#"Forwarded: for=203.0.113.9;host="shop.example:8443""# + "\r\n", isTrusted: true)
+        #expect(headers.contains(["X-Forwarded-Host", "shop.example:8443"]))
+        #expect(headers.contains(["X-Forwarded-Port", "8443"]))
         for bad in ["Forwarded: host=\"a b\"", "Forwarded: host=b\r\nX-Forwarded-For: 203.0.113.9"] {
             #expect(try rewritten(bad + "\r\n", isTrusted: true).contains(["X-Forwarded-Host", "a"]), "\(bad)")
         }
@@ -72,14 +72,14 @@ struct TrustedRewriteTests {
     }
 
     @Test("a client reported in another header precedes the proxy in X-Forwarded-For")
-    func clientOfOtherFields() throws {
-        func told(_ fields: String) throws -> [String] {
-            let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n\r\n"))
+    func clientOfOtherHeaders() throws {
+        func forwardedValues(_ headers: String) throws -> [String] {
+            let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n\r\n"))
             let written = head.rewrittenRequest(client: "203.0.113.9", isPeerTrusted: true, peer: "10.0.0.1")
-            return try #require(ParsedHead(request: written)).fields.filter { $0[0] == "X-Forwarded-For" }.map { $0[1] }
+            return try #require(ParsedHead(request: written)).headers.filter { $0[0] == "X-Forwarded-For" }.map { $0[1] }
         }
-        #expect(try told("Forwarded: for=203.0.113.9") == ["203.0.113.9, 10.0.0.1"])
-        #expect(try told("X-Forwarded-For: 192.0.2.66, 203.0.113.9") == ["192.0.2.66, 203.0.113.9, 10.0.0.1"])
+        #expect(try forwardedValues("Forwarded: for=203.0.113.9") == ["203.0.113.9, 10.0.0.1"])
+        #expect(try forwardedValues("X-Forwarded-For: 192.0.2.66, 203.0.113.9") == ["192.0.2.66, 203.0.113.9, 10.0.0.1"])
     }
 
     @Test("a trusted proxy's other headers are kept if configured")
@@ -90,8 +90,8 @@ struct TrustedRewriteTests {
                     + "X-Forwarded-Prefix: /shop/\r\n\r\n"
             )
         )
-        let changes = RequestChanges(fields: nil, host: nil, path: nil, prefix: "/api")
-        func told(_ trust: TrustedForwardingHeaders, _ changes: RequestChanges? = nil) throws -> [[String]] {
+        let changes = RequestChanges(headers: nil, host: nil, path: nil, prefix: "/api")
+        func forwardedValues(_ trust: TrustedForwardingHeaders, _ changes: RequestChanges? = nil) throws -> [[String]] {
             let written = head.rewrittenRequest(
                 client: "192.0.2.7",
                 isPeerTrusted: true,
@@ -100,20 +100,20 @@ struct TrustedRewriteTests {
                 changes: changes
             )
             let names = ["X-Forwarded-Port", "X-Forwarded-Prefix", "X-Real-IP"]
-            return try #require(ParsedHead(request: written)).fields.filter { names.contains($0[0]) }
+            return try #require(ParsedHead(request: written)).headers.filter { names.contains($0[0]) }
         }
-        #expect(try told([]) == [["X-Forwarded-Port", "80"], ["X-Real-IP", "192.0.2.7"]])
-        #expect(try told([.port, .realIP]) == [["X-Forwarded-Port", "8443"], ["X-Real-IP", "203.0.113.9"]])
-        #expect(try told(.prefix).contains(["X-Forwarded-Prefix", "/shop/"]))
-        #expect(try told(.prefix, changes).contains(["X-Forwarded-Prefix", "/shop/api"]))
-        #expect(try told([], changes).contains(["X-Forwarded-Prefix", "/api"]))
+        #expect(try forwardedValues([]) == [["X-Forwarded-Port", "80"], ["X-Real-IP", "192.0.2.7"]])
+        #expect(try forwardedValues([.port, .realIP]) == [["X-Forwarded-Port", "8443"], ["X-Real-IP", "203.0.113.9"]])
+        #expect(try forwardedValues(.prefix).contains(["X-Forwarded-Prefix", "/shop/"]))
+        #expect(try forwardedValues(.prefix, changes).contains(["X-Forwarded-Prefix", "/shop/api"]))
+        #expect(try forwardedValues([], changes).contains(["X-Forwarded-Prefix", "/api"]))
     }
 
     @Test("a client's Connection header cannot strip a proxy's forwarding headers")
     func namedByConnection() throws {
-        let fields = "X-Forwarded-For: 203.0.113.9\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: b\r\n"
+        let headers = "X-Forwarded-For: 203.0.113.9\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: b\r\n"
         let names = "Connection: X-Forwarded-For, X-Forwarded-Proto, X-Forwarded-Host\r\n"
-        #expect(try rewritten(names + fields, isTrusted: true) == rewritten(fields, isTrusted: true))
-        #expect(try rewritten(fields, isTrusted: true).contains(["X-Forwarded-For", "203.0.113.9, 10.0.0.1"]))
+        #expect(try rewritten(names + headers, isTrusted: true) == rewritten(headers, isTrusted: true))
+        #expect(try rewritten(headers, isTrusted: true).contains(["X-Forwarded-For", "203.0.113.9, 10.0.0.1"]))
     }
 }

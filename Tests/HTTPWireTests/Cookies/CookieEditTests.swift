@@ -7,12 +7,12 @@ struct CookieEditTests {
     private static let tag = "apus1.AAAAAAAAAAAAAAAA~"
 
     private func cookies(_ lines: String..., untag: Bool = false, name: String = "apus") throws -> [String] {
-        let fields = lines.map { $0 + "\r\n" }.joined()
-        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
+        let headers = lines.map { $0 + "\r\n" }.joined()
+        let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
         let name = GuardedBytes(latin1(name))
         return try withExtendedLifetime(name) {
             let written = head.rewrittenRequest(cookie: untag ? .untag(name.bytes) : .remove(name.bytes))
-            return try #require(ParsedHead(request: written)).fields.filter { $0[0].lowercased() == "cookie" }.map {
+            return try #require(ParsedHead(request: written)).headers.filter { $0[0].lowercased() == "cookie" }.map {
                 $0[1]
             }
         }
@@ -39,7 +39,7 @@ struct CookieEditTests {
                 (.remove(name.bytes), "b=3"),
             ] {
                 let written = try #require(ParsedHead(request: head.rewrittenRequest(cookie: edit, ownCookie: "own")))
-                #expect(written.fields.filter { $0[0] == "Cookie" } == [["Cookie", left]])
+                #expect(written.headers.filter { $0[0] == "Cookie" } == [["Cookie", left]])
             }
         }
     }
@@ -49,12 +49,12 @@ struct CookieEditTests {
         let name = GuardedBytes(latin1("apus"))
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1; apus=x; b=2\r\n\r\n"))
         for lines in [[], [(name: "Cookie", value: "own=1")]] {
-            let changes = RequestChanges(fields: HeaderEdits(dropped: ["cookie"], lines: lines), host: nil, path: nil)
+            let changes = RequestChanges(headers: HeaderEdits(dropped: ["cookie"], lines: lines), host: nil, path: nil)
             let written = withExtendedLifetime(name) {
                 head.rewrittenRequest(cookie: untag ? .untag(name.bytes) : .remove(name.bytes), changes: changes)
             }
-            let fields = try #require(ParsedHead(request: written)).fields
-            #expect(fields.filter { $0[0].lowercased() == "cookie" }.map { $0[1] } == lines.map(\.value))
+            let headers = try #require(ParsedHead(request: written)).headers
+            #expect(headers.filter { $0[0].lowercased() == "cookie" }.map { $0[1] } == lines.map(\.value))
         }
     }
 
@@ -108,9 +108,9 @@ struct CookieEditTests {
     private static let pieces = ["apus", "=", ";", "; ", " ", "a", "\t", "\"", tag, ",", "apus=1"]
 
     @Test("Cookie headers of any form are edited within the bound and leave a valid head")
-    func removalTrials() async throws {
-        try await tryInputs(3_000) { maker in
-            let value = maker.text(of: Self.pieces, below: 14)
+    func removalFuzz() async throws {
+        try await checkProperty(3_000) { generator in
+            let value = generator.text(of: Self.pieces, below: 14)
             // Pairs with other names remain, in order.
             let pairs = "\(value);\(value)".split(separator: ";").map { $0.trimmed }.filter { !$0.isEmpty }
             let others = pairs.filter { $0.prefix { $0 != "=" }.trimmed != "apus" }
@@ -123,10 +123,10 @@ struct CookieEditTests {
     }
 
     @Test("tagging and untagging a cookie restores its value")
-    func tagTrials() async throws {
+    func tagFuzz() async throws {
         let signs = ["a", "=", " ", "\t", "\"", ",", "%", "apus1.", "~", Self.tag]
-        try await tryInputs(3_000) { maker in
-            let value = maker.text(of: signs, below: 8)
+        try await checkProperty(3_000) { generator in
+            let value = generator.text(of: signs, below: 8)
             let head = latin1("HTTP/1.1 200 OK\r\nSet-Cookie: apus=\(value); Path=/\r\n\r\n")
             guard
                 let tagged = head.withUnsafeBytes({ StickyCookieTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0) }

@@ -20,7 +20,7 @@ struct ClientHelloTests {
     /// The expected result for a TLS 1.3 client.
     private static func newHello(_ name: String?, _ protocols: String...) -> ClientHelloReader.Outcome {
         var hello = ClientHello(serverName: name, protocols: protocols)
-        hello.speaksTLS13 = true
+        hello.supportsTLS13 = true
         return .complete(hello)
     }
 
@@ -116,15 +116,15 @@ struct ClientHelloTests {
     }
 
     @Test("mutated hellos cause no out-of-bounds reads and parse the same whole or split")
-    func mutationTrials() async throws {
+    func mutationFuzz() async throws {
         let samples = [
             Samples.openSSL, Samples.openSSLWithTLS12, Samples.curl,
             Samples.records(Array(Samples.curl.dropFirst(5)), of: 60),
             Samples.hello(Samples.serverName("a.example"), Samples.protocols(["h2", "http/1.1"])),
         ]
-        try await tryInputs(2_000) { maker in
-            let bytes = maker.mutated(
-                maker.element(samples),
+        try await checkProperty(2_000) { generator in
+            let bytes = generator.mutated(
+                generator.element(samples),
                 pieces: ["\0", "\0\0", "\u{1}", "\u{16}\u{3}\u{1}", "h2"]
             )
             let whole = Self.read(bytes)
@@ -134,7 +134,7 @@ struct ClientHelloTests {
             var reader = ClientHelloReader()
             var outcome = ClientHelloReader.Outcome.incomplete
             var available: [UInt8] = []
-            for piece in maker.pieces(of: bytes) where outcome == .incomplete {
+            for piece in generator.randomChunks(of: bytes) where outcome == .incomplete {
                 available += piece
                 let guarded = GuardedBytes(available)
                 outcome = withExtendedLifetime(guarded) { reader.read(guarded.bytes) }

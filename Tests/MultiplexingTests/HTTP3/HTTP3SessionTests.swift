@@ -8,7 +8,7 @@ struct HTTP3SessionTests {
 
     @Test("a request is translated to HTTP/1.1 and its response to frames")
     func exchange() throws {
-        let stream = self.peer.ask(FramePeer.request + [("cookie", "a=1"), ("cookie", "b=2")])
+        let stream = self.peer.sendRequest(FramePeer.request + [("cookie", "a=1"), ("cookie", "b=2")])
         let user = try #require(self.peer.streams.first)
         #expect(self.peer.name == "a.example")
         #expect(user.string == "GET / HTTP/1.1\r\nHost: a.example\r\nCookie: a=1; b=2\r\n\r\n")
@@ -17,11 +17,11 @@ struct HTTP3SessionTests {
             "HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\nX-End: 1\r\n\r\n"
         )
         self.peer.exchange()
-        let answer = try #require(self.peer.answers[stream])
-        #expect(answer.sections == [":status: 103\nlink: </a>\n", ":status: 200\n", "x-end: 1\n"])
-        #expect(answer.body == Array("ab".utf8) && answer.isComplete)
+        let response = try #require(self.peer.responses[stream])
+        #expect(response.sections == [":status: 103\nlink: </a>\n", ":status: 200\n", "x-end: 1\n"])
+        #expect(response.body == Array("ab".utf8) && response.isComplete)
         #expect(
-            user.news.contains(.closed) && self.peer.session.streams.isEmpty && self.peer.session.unacknowledged == 0
+            user.events.contains(.closed) && self.peer.session.streams.isEmpty && self.peer.session.unacknowledgedBytes == 0
         )
     }
 
@@ -36,7 +36,7 @@ struct HTTP3SessionTests {
 
     @Test("a body without a length becomes chunks, with its trailers")
     func chunks() throws {
-        let stream = self.peer.ask(QUICPeer.post, isLast: false)
+        let stream = self.peer.sendRequest(QUICPeer.post, isLast: false)
         self.peer.send(
             TestHTTP3Frame.bytes(TestHTTP3Frame.data, [97]) + TestHTTP3Frame.section([("x", "y")]),
             on: stream,
@@ -44,12 +44,12 @@ struct HTTP3SessionTests {
         )
         self.peer.exchange()
         let user = try #require(self.peer.streams.first)
-        #expect(user.string.hasSuffix("chunked\r\n\r\n1\r\na\r\n0\r\nx: y\r\n\r\n") && user.news.contains(.complete))
+        #expect(user.string.hasSuffix("chunked\r\n\r\n1\r\na\r\n0\r\nx: y\r\n\r\n") && user.events.contains(.complete))
     }
 
     @Test("flow control limits a body to the rate at which it is consumed")
     func window() throws {
-        let stream = self.peer.ask(QUICPeer.post + [("content-length", "200000")], isLast: false)
+        let stream = self.peer.sendRequest(QUICPeer.post + [("content-length", "200000")], isLast: false)
         self.peer.send(
             TestHTTP3Frame.bytes(TestHTTP3Frame.data, [UInt8](repeating: 97, count: 200_000)),
             on: stream,
@@ -59,39 +59,39 @@ struct HTTP3SessionTests {
         let user = try #require(self.peer.streams.first)
         #expect((60_000..<66_000).contains(user.text.count))
         for _ in 0..<2 {
-            user.stream?.textWasUsed()
+            user.stream?.inboundBytesConsumed()
             self.peer.exchange()
         }
-        #expect(user.text.count > 200_000 && user.news.contains(.complete))
+        #expect(user.text.count > 200_000 && user.events.contains(.complete))
     }
 
     @Test("an early response arrives complete and stops the request")
-    func earlyAnswer() throws {
-        let stream = self.peer.ask(QUICPeer.post, isLast: false)
+    func earlyResponse() throws {
+        let stream = self.peer.sendRequest(QUICPeer.post, isLast: false)
         let user = try #require(self.peer.streams.first)
         user.write("HTTP/1.1 413 No\r\nContent-Length: 2\r\n\r\nno")
         self.peer.exchange()
-        let answer = try #require(self.peer.answers[stream])
+        let response = try #require(self.peer.responses[stream])
         #expect(
-            answer.body == Array("no".utf8) && answer.isComplete && answer.reset == nil && user.news.contains(.closed)
+            response.body == Array("no".utf8) && response.isComplete && response.reset == nil && user.events.contains(.closed)
         )
     }
 
     @Test("an aborted response is reset and does not look complete")
-    func brokenAnswer() throws {
-        let stream = self.peer.ask()
+    func brokenResponse() throws {
+        let stream = self.peer.sendRequest()
         let user = try #require(self.peer.streams.first)
         user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n")
-        user.stream?.leave()
+        user.stream?.abandon()
         self.peer.exchange()
-        #expect(self.peer.answers[stream]?.reset == 0x102 && self.peer.answers[stream]?.isComplete == false)
+        #expect(self.peer.responses[stream]?.reset == 0x102 && self.peer.responses[stream]?.isComplete == false)
     }
 
     @Test("a malformed request fails only its own stream")
     func strictRules() {
-        self.peer.ask(FramePeer.request + [("host", "b.example")])
-        self.peer.ask()
-        #expect(self.peer.streams.map { $0.stream?.fault?.rule } == [.differingHosts, nil])
+        self.peer.sendRequest(FramePeer.request + [("host", "b.example")])
+        self.peer.sendRequest()
+        #expect(self.peer.streams.map { $0.stream?.violation?.rule } == [.differingHosts, nil])
     }
 
     @Test(
@@ -99,15 +99,15 @@ struct HTTP3SessionTests {
         arguments: [(true, true), (true, false), (false, true)]
     )
     func cancelled(resets: Bool, stops: Bool) {
-        self.peer.cancel(self.peer.ask(QUICPeer.post, isLast: !resets), resets: resets, stops: stops)
+        self.peer.cancel(self.peer.sendRequest(QUICPeer.post, isLast: !resets), resets: resets, stops: stops)
         self.peer.exchange()
-        #expect(self.peer.streams.map { $0.news.contains(.closed) } == [true])
+        #expect(self.peer.streams.map { $0.events.contains(.closed) } == [true])
     }
 
     @Test("the stream limit is enforced, and closed streams free a slot")
     func streamLimit() {
         let peer = QUICPeer(streams: 2)
-        #expect([peer.ask(), peer.ask(), peer.open()] == [0, 4, -1])
+        #expect([peer.sendRequest(), peer.sendRequest(), peer.open()] == [0, 4, -1])
         peer.streams.first?.write("HTTP/1.1 204 No Content\r\n\r\n")
         peer.exchange()
         #expect([peer.open(), peer.open()] == [8, -1])
@@ -116,9 +116,9 @@ struct HTTP3SessionTests {
     @Test("a rapid reset client is throttled and then disconnected")
     func rapidResets() {
         let start = self.peer.now
-        for _ in 0..<2_000 where self.peer.closeCode == nil { self.peer.cancel(self.peer.ask()) }
+        for _ in 0..<2_000 where self.peer.closeCode == nil { self.peer.cancel(self.peer.sendRequest()) }
         #expect(
-            self.peer.session.abuse == .requests && self.peer.closeCode == 0x107,
+            self.peer.session.abuse == .rapidReset && self.peer.closeCode == 0x107,
             "after \(self.peer.now - start) ns"
         )
     }
@@ -129,11 +129,11 @@ struct HTTP3SessionTests {
             for _ in 0..<50 { self.peer.cancel(self.peer.open(), stops: false) }
             self.peer.exchange()
         }
-        #expect(self.peer.session.abuse == .requests && self.peer.closeCode == 0x107)
+        #expect(self.peer.session.abuse == .rapidReset && self.peer.closeCode == 0x107)
     }
 
     @Test("a QPACK decompression bomb closes the connection")
-    func fieldBomb() {
+    func headerBomb() {
         // A table of 4,096 bytes, one header in it, and a section that refers to that again and again.
         let entry =
             TestHTTP3Frame.text("x", first: 0x40, bits: 5)
@@ -145,61 +145,61 @@ struct HTTP3SessionTests {
             on: self.peer.open()
         )
         self.peer.exchange()
-        #expect(self.peer.session.abuse == .fields && self.peer.closeCode == 0x107)
+        #expect(self.peer.session.abuse == .oversizedHeaders && self.peer.closeCode == 0x107)
     }
 
     @Test("a stalled client has only one chunk buffered per response")
     func closedWindow() throws {
         let peer = QUICPeer(window: 100)
-        peer.ask()
+        peer.sendRequest()
         let user = try #require(peer.streams.first)
         user.write(
             Array("HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n".utf8) + repeatElement(0, count: 1_000_000)
         )
         peer.exchange()
-        #expect(peer.session.unacknowledged == 16_384 && user.waitingBytes == 1_000_000 - 16_384)
+        #expect(peer.session.unacknowledgedBytes == 16_384 && user.pendingOutboundBytes == 1_000_000 - 16_384)
     }
 
     @Test("at the unacknowledged limit a response proceeds one chunk at a time")
     func unacknowledged() throws {
-        let stream = self.peer.ask()
+        let stream = self.peer.sendRequest()
         let user = try #require(self.peer.streams.first)
-        self.peer.session.unacknowledged = HTTP3Configuration.unacknowledgedMax
+        self.peer.session.unacknowledgedBytes = HTTP3Configuration.unacknowledgedMax
         var most = 0
-        user.changed = { [unowned peer] _ in most = max(most, peer.session.unacknowledged) }
+        user.changed = { [unowned peer] _ in most = max(most, peer.session.unacknowledgedBytes) }
         user.write(Array("HTTP/1.1 200 OK\r\nContent-Length: 200000\r\n\r\n".utf8) + repeatElement(0, count: 200_000))
         self.peer.exchange()
         #expect(most == HTTP3Configuration.unacknowledgedMax + 16_384)
-        #expect(self.peer.answers[stream]?.body.count == 200_000)
+        #expect(self.peer.responses[stream]?.body.count == 200_000)
     }
 
     @Test("requests are served after the first GOAWAY, and refused after the final one")
-    func goodbye() {
-        self.peer.session.sayGoodbye(isFinal: false)
-        self.peer.ask()
-        self.peer.session.sayGoodbye(isFinal: true)
-        let late = self.peer.ask()
-        let told = TestHTTP3Frame.all(in: self.peer.answers[3]?.bytes.dropFirst() ?? []).filter {
+    func goAway() {
+        self.peer.session.sendGoAway(isFinal: false)
+        self.peer.sendRequest()
+        self.peer.session.sendGoAway(isFinal: true)
+        let late = self.peer.sendRequest()
+        let told = TestHTTP3Frame.all(in: self.peer.responses[3]?.bytes.dropFirst() ?? []).filter {
             $0.type == TestHTTP3Frame.goAway
         }
         #expect(told.map(\.payload) == [TestHTTP3Frame.number(1 << 62 - 4), [4]])
-        #expect(self.peer.streams.count == 1 && self.peer.answers[late]?.reset == 0x10B)
+        #expect(self.peer.streams.count == 1 && self.peer.responses[late]?.reset == 0x10B)
     }
 
     @Test("a priority that comes byte by byte is read", arguments: ["u=1", String(repeating: "i, ", count: 40) + "i"])
     func splitPriority(text: String) {
         for byte in TestHTTP3Frame.bytes(0xF0700, [0] + text.utf8) { self.peer.send([byte], on: self.peer.control) }
         self.peer.exchange()
-        self.peer.ask()
+        self.peer.sendRequest()
         #expect(self.peer.streams.count == 1 && self.peer.closeCode == nil)
     }
 
     @Test("a rejected client gets no stream")
     func unwelcome() {
         let peer = QUICPeer(connects: false)
-        peer.isWelcome = false
+        peer.acceptsClient = false
         peer.connect()
-        peer.ask()
+        peer.sendRequest()
         #expect(peer.streams.isEmpty && peer.session.state == .closed && peer.closeCode != nil)
     }
 
@@ -207,9 +207,9 @@ struct HTTP3SessionTests {
     func handshakeTimeout() throws {
         let peer = QUICPeer(connects: false)
         peer.receive(try #require(peer.nextPacket()))
-        peer.session.wake(now: peer.now + 9_000_000_000)
+        peer.session.handleTimeout(now: peer.now + 9_000_000_000)
         #expect(peer.session.state == .open)
-        peer.session.wake(now: peer.now + 10_000_000_000)
+        peer.session.handleTimeout(now: peer.now + 10_000_000_000)
         #expect(peer.session.state == .timedOut)
     }
 }

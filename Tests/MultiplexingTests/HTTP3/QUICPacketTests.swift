@@ -14,7 +14,7 @@ struct QUICPacketTests {
     }
 
     /// The stateless response to a datagram; empty if there is none.
-    private func answer(to datagram: [UInt8], _ write: (QUICPacket, UnsafeMutableRawPointer) -> Int) -> [UInt8] {
+    private func response(to datagram: [UInt8], _ write: (QUICPacket, UnsafeMutableRawPointer) -> Int) -> [UInt8] {
         let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 1)
         defer { room.deallocate() }
         let count = datagram.withUnsafeBytes { QUICPacket($0).map { write($0, room) } } ?? 0
@@ -25,8 +25,8 @@ struct QUICPacketTests {
     func ids() {
         let ids = (0..<256).map { self.keys.current.makeID(self.home, slot: $0) }
         #expect(ids.map(\.slot) == Array(0..<256) && Set(ids.map(\.block)).count == 256)
-        #expect(ids.allSatisfy { $0.kind == .client && self.keys.current.home(of: $0) == self.home })
-        #expect(QUICKeys(SymmetricKey(data: [2])).current.home(of: ids[0]) != self.home)
+        #expect(ids.allSatisfy { $0.kind == .client && self.keys.current.socketGroup(of: $0) == self.home })
+        #expect(QUICKeys(SymmetricKey(data: [2])).current.socketGroup(of: ids[0]) != self.home)
     }
 
     @Test("socket groups differ by host, node, address and port")
@@ -42,10 +42,10 @@ struct QUICPacketTests {
     func layout() throws {
         let bytes = self.bytes(hexadecimal: "33af72ef3bdce229e92af74b07165abbb6aa72ef")
         let id = try #require(bytes.withUnsafeBytes { ConnectionID($0) })
-        #expect(id.kind == .client && id.slot == 5 && self.keys.current.home(of: id) == self.home)
-        let reset = self.answer(to: [0x40] + bytes + bytes) { $0.writeReset(to: $1, key: self.keys.current) }
+        #expect(id.kind == .client && id.slot == 5 && self.keys.current.socketGroup(of: id) == self.home)
+        let reset = self.response(to: [0x40] + bytes + bytes) { $0.writeStatelessReset(to: $1, key: self.keys.current) }
         #expect(Array(reset.suffix(16)) == self.bytes(hexadecimal: "2a6c7bec592225d01d7d3bc0506da7c3"))
-        let relayed = RelayedPacket(entrance: (443, 2), congestion: 1, addresses: Array(0..<48), packet: [9])
+        let relayed = RelayedPacket(ingress: (443, 2), ecn: 1, addresses: Array(0..<48), packet: [9])
         #expect(
             Array(relayed.datagram(.forwarded, slot: 5, keys: self.keys).suffix(16))
                 == self.bytes(hexadecimal: "b16db82dd6514939f8a68804df995e17")
@@ -54,7 +54,7 @@ struct QUICPacketTests {
 
     @Test("a relayed packet verifies with any cluster key and fails if modified")
     func relayed() {
-        let relayed = RelayedPacket(entrance: (443, 2), congestion: 1, addresses: Array(0..<48), packet: [1, 2, 3])
+        let relayed = RelayedPacket(ingress: (443, 2), ecn: 1, addresses: Array(0..<48), packet: [1, 2, 3])
         let datagram = relayed.datagram(.returned, slot: 7, keys: self.keys)
         let rotating = QUICKeys(SymmetricKey(data: [2]), others: [SymmetricKey(data: [1])])
         #expect(datagram.withUnsafeBytes { RelayedPacket($0, keys: rotating) } == relayed)
@@ -69,28 +69,28 @@ struct QUICPacketTests {
     @Test("a stateless reset is shorter than the packet that triggered it", arguments: [(21, 0), (22, 21), (44, 43), (1_200, 43)])
     func resets(cause: Int, length: Int) {
         let datagram = [UInt8](repeating: 0x40, count: cause)
-        #expect(self.answer(to: datagram) { $0.writeReset(to: $1, key: self.keys.current) }.count == length)
+        #expect(self.response(to: datagram) { $0.writeStatelessReset(to: $1, key: self.keys.current) }.count == length)
     }
 
     @Test("only a full-size datagram triggers version negotiation")
     func versions() {
         let head: [UInt8] = [0xC0, 1, 2, 3, 4, 2, 7, 7, 1, 8]
-        let told = self.answer(to: head + repeatElement(0, count: 1_190)) { $0.writeVersions(to: $1) }
+        let told = self.response(to: head + repeatElement(0, count: 1_190)) { $0.writeVersionNegotiation(to: $1) }
         #expect(Array(told.dropFirst()) == [0, 0, 0, 0, 1, 8, 2, 7, 7, 0, 0, 0, 1])
-        #expect(self.answer(to: head + repeatElement(0, count: 1_189)) { $0.writeVersions(to: $1) } == [])
+        #expect(self.response(to: head + repeatElement(0, count: 1_189)) { $0.writeVersionNegotiation(to: $1) } == [])
     }
 
     @Test("a Retry token validates one address for ten seconds on all members")
     func retry() throws {
         let (peer, id) = (QUICPeer(connects: false), self.keys.current.makeID(self.home, slot: 0))
-        let retry = self.answer(to: try #require(peer.nextPacket())) { packet, room in
+        let retry = self.response(to: try #require(peer.nextPacket())) { packet, room in
             QUICPeer.address.withUnsafeBytes { client in
                 QUICInitialPacket(packet, from: client, keys: self.keys, date: 0)?
                     .writeRetry(to: room, id: id, client: client, keys: self.keys, date: 0) ?? 0
             }
         }
-        peer.room.copyMemory(from: retry, byteCount: retry.count)
-        peer.send(retry.count, to: UnsafeRawBufferPointer(start: nil, count: 0), congestion: 0)
+        peer.packetBuffer.copyMemory(from: retry, byteCount: retry.count)
+        peer.send(retry.count, to: UnsafeRawBufferPointer(start: nil, count: 0), ecn: 0)
         let second = try #require(peer.nextPacket())
         func isProven(
             from address: [UInt8] = QUICPeer.address,
@@ -101,7 +101,7 @@ struct QUICPacketTests {
                 address.withUnsafeBytes { client in
                     QUICPacket(datagram).flatMap {
                         QUICInitialPacket($0, from: client, keys: keys, date: seconds * 1_000_000_000)
-                    }?.isProven
+                    }?.isAddressValidated
                 }
             }
         }

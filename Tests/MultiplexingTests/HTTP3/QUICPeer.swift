@@ -21,8 +21,8 @@ enum TestHTTP3Frame {
         self.number(type) + self.number(payload.count) + payload
     }
 
-    static func section(_ fields: [(String, String)]) -> [UInt8] {
-        let lines = fields.flatMap { self.text($0.0, first: 0x20, bits: 3) + self.text($0.1, first: 0, bits: 7) }
+    static func section(_ headers: [(String, String)]) -> [UInt8] {
+        let lines = headers.flatMap { self.text($0.0, first: 0x20, bits: 3) + self.text($0.1, first: 0, bits: 7) }
         return self.bytes(self.headers, [0, 0] + lines)
     }
 
@@ -82,7 +82,7 @@ final class QUICPeer {
     static let address: [UInt8] =
         withUnsafeBytes(of: UInt16(2)) { Array($0) } + [0, 1, 127, 0, 0, 1] + repeatElement(0, count: 8)
     static let post = [(":method", "POST")] + FramePeer.request.dropFirst()
-    private static let certificate: (chain: [[UInt8]], key: [UInt8])? = SigningKey.make().flatMap { key in
+    private static let certificate: (chain: [[UInt8]], key: [UInt8])? = SigningKey.generate().flatMap { key in
         SelfSignedCertificate.pem(names: ["a.example"], key: key, validity: 0...1).map {
             ([der($0)], der(key.pem))
         }
@@ -96,7 +96,7 @@ final class QUICPeer {
     private var client: OpaquePointer?
     /// The streams in the order of their requests.
     private(set) var streams: [TestStream] = []
-    private(set) var answers: [Int64: ReceivedMessage] = [:]
+    private(set) var responses: [Int64: ReceivedMessage] = [:]
     /// The client's SNI name.
     private(set) var name: String?
     private(set) var control: Int64 = -1
@@ -104,29 +104,29 @@ final class QUICPeer {
     /// Simulates the network by transforming each client packet.
     var network: ([UInt8]) -> [[UInt8]] = { [$0] }
     /// Whether the client is served when its handshake is done.
-    var isWelcome = true
-    let room = UnsafeMutableRawPointer.allocate(byteCount: 1_500, alignment: 1)
+    var acceptsClient = true
+    let packetBuffer = UnsafeMutableRawPointer.allocate(byteCount: 1_500, alignment: 1)
     private var isBusy = false
 
     /// Creates a peer.
     ///
     /// `window` is the client's per-stream receive window.
     init(streams: Int = 100, window: UInt = 1 << 26, connects: Bool = true) {
-        let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
+        let limits = HeadLimits(headerSize: 32_768, headerCount: 100)
         let timeouts: (UInt64, UInt64) = (10_000_000_000, 60_000_000_000)
         let configuration = HTTP3Configuration(
-            serving: limits,
+            requestLimits: limits,
             streams: streams,
             timeouts: timeouts,
-            asksForCertificate: false
+            requestsClientCertificate: false
         )
-        self.session = HTTP3Session(configuration, host: self, workspace: HeaderBufferPool { 0 })
-        self.session.user = self
+        self.session = HTTP3Session(configuration, host: self, bufferPool: HeaderBufferPool { 0 })
+        self.session.delegate = self
         let event: quic_client_event = { owner, stream, bytes, count, isLast, reset in
             let peer = Unmanaged<QUICPeer>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue()
-            peer.answers[stream, default: ReceivedMessage()].bytes += UnsafeRawBufferPointer(start: bytes, count: Int(count))
-            if isLast { peer.answers[stream]?.isComplete = true }
-            if reset >= 0 { peer.answers[stream]?.reset = Int(reset) }
+            peer.responses[stream, default: ReceivedMessage()].bytes += UnsafeRawBufferPointer(start: bytes, count: Int(count))
+            if isLast { peer.responses[stream]?.isComplete = true }
+            if reset >= 0 { peer.responses[stream]?.reset = Int(reset) }
         }
         self.client = quic_client_make("a.example", window, Unmanaged.passUnretained(self).toOpaque(), event, self.now)
         if connects { self.connect() }
@@ -135,7 +135,7 @@ final class QUICPeer {
     deinit {
         self.session.connectionEnded()
         quic_client_free(self.client)
-        self.room.deallocate()
+        self.packetBuffer.deallocate()
     }
 
     /// The code that the server has closed the connection with.
@@ -164,17 +164,17 @@ final class QUICPeer {
 
     /// Sends the head of a request, and returns its stream.
     @discardableResult
-    func ask(_ fields: [(String, String)] = FramePeer.request, isLast: Bool = true) -> Int64 {
+    func sendRequest(_ headers: [(String, String)] = FramePeer.request, isLast: Bool = true) -> Int64 {
         let stream = self.open()
-        self.send(TestHTTP3Frame.section(fields), on: stream, isLast: isLast)
+        self.send(TestHTTP3Frame.section(headers), on: stream, isLast: isLast)
         self.exchange()
         return stream
     }
 
     /// Takes the client's next packet without delivering it.
     func nextPacket() -> [UInt8]? {
-        let count = quic_client_write(self.client, self.room, self.now)
-        return count > 0 ? Array(UnsafeRawBufferPointer(start: self.room, count: count)) : nil
+        let count = quic_client_write(self.client, self.packetBuffer, self.now)
+        return count > 0 ? Array(UnsafeRawBufferPointer(start: self.packetBuffer, count: count)) : nil
     }
 
     /// Exchanges packets until both sides have been idle for longer than the ACK delay.
@@ -184,10 +184,10 @@ final class QUICPeer {
             self.isBusy = false
             while let packet = self.nextPacket() { self.network(packet).forEach(self.receive) }
             if self.session.handle != nil {
-                self.session.wake(now: self.now)
-                self.session.settle()
+                self.session.handleTimeout(now: self.now)
+                self.session.readComplete()
                 _ = self.session.produce(into: self, now: self.now)
-                self.session.tellUsers()
+                self.session.dispatchEvents()
             }
             quietRounds = self.isBusy ? 0 : quietRounds + 1
             self.now += self.isBusy ? 10_000 : 1_000_000
@@ -205,14 +205,14 @@ final class QUICPeer {
                         self.session.open(opening, from: address, keys: Self.keys, now: self.now)
                     else { return }
                 }
-                self.session.receive(datagram, from: address, congestion: 0, now: self.now)
+                self.session.receive(datagram, from: address, ecn: 0, now: self.now)
             }
         }
     }
 }
 
 extension QUICPeer: StreamSessionDelegate, QUICSessionDelegate, PacketSink {
-    func user(for stream: MessageStream) -> any MessageStreamDelegate {
+    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate {
         let user = TestStream()
         user.stream = stream
         self.streams.append(user)
@@ -231,11 +231,11 @@ extension QUICPeer: StreamSessionDelegate, QUICSessionDelegate, PacketSink {
 
     func accepts(name: String?, certificates: [[UInt8]]) -> Bool {
         self.name = name
-        return self.isWelcome
+        return self.acceptsClient
     }
 
-    func send(_ count: Int, to address: UnsafeRawBufferPointer, congestion: UInt8) {
+    func send(_ count: Int, to address: UnsafeRawBufferPointer, ecn: UInt8) {
         self.isBusy = true
-        quic_client_read(self.client, self.room, UInt(count), self.now)
+        quic_client_read(self.client, self.packetBuffer, UInt(count), self.now)
     }
 }

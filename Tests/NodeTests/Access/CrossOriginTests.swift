@@ -4,12 +4,12 @@ import Testing
 
 @Suite("CORS")
 struct CORSRouteTests {
-    private static let fields =
+    private static let headers =
         "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Credentials: true\r\nVary: Accept"
 
     @Test("CORS is handled locally and replaces the backend's CORS headers")
     func origins() async throws {
-        let backend = try Backend.answering(RawResponse.ok("ok", Self.fields))
+        let backend = try Backend.responding(RawResponse.ok("ok", Self.headers))
         let listener =
             "cors: {origins: \"https://*.example.com\", credentials: true, max_age: 10m, expose_headers: x-total}"
         let routes = [
@@ -20,11 +20,11 @@ struct CORSRouteTests {
             (node: RunningNode) async throws in
             let client = try node.client()
             let origin = "Origin: https://app.example.com"
-            let answer = try client.get("/", origin)
-            #expect(answer.values("access-control-allow-origin") == ["https://app.example.com"])
-            #expect(answer.values("access-control-allow-credentials") == ["true"])
-            #expect(answer.values("access-control-expose-headers") == ["x-total"])
-            #expect(answer.values("vary") == ["Accept", "Origin"])
+            let response = try client.get("/", origin)
+            #expect(response.values("access-control-allow-origin") == ["https://app.example.com"])
+            #expect(response.values("access-control-allow-credentials") == ["true"])
+            #expect(response.values("access-control-expose-headers") == ["x-total"])
+            #expect(response.values("vary") == ["Accept", "Origin"])
             let other = try client.get("/", "Origin: https://example.com.evil.org")
             #expect(other.status == 200 && other["access-control-allow-origin"] == nil && other["vary"] != nil)
             let asks = "OPTIONS /private HTTP/1.1\r\nHost: a\r\n\(origin)\r\nAccess-Control-Request-Method: PUT\r\n\r\n"
@@ -43,8 +43,8 @@ struct CORSRouteTests {
 
     @Test("error responses carry CORS headers")
     func errors() async throws {
-        let backend = try Backend.answering(RawResponse.ok("ok", Self.fields))
-        let gone = try Backend.answering()
+        let backend = try Backend.responding(RawResponse.ok("ok", Self.headers))
+        let gone = try Backend.responding()
         gone.stop()
         let listener = """
             cors: {origins: ["https://app.example"], credentials: true}
@@ -72,17 +72,17 @@ struct CORSRouteTests {
             (node: RunningNode) async throws in
             for request in requests {
                 let head = "\(request.line) HTTP/1.1\r\nHost: a\r\nOrigin: https://app.example\r\n\(request.more)\r\n"
-                let answer = try node.exchange(head + (request.line == "POST /form" ? "x\r\n" : ""))
-                #expect(answer.status == request.status, "\(request.line)")
-                #expect(answer.values("access-control-allow-origin") == ["https://app.example"], "\(request.line)")
-                #expect(answer.values("access-control-allow-credentials") == ["true"], "\(request.line)")
+                let response = try node.exchange(head + (request.line == "POST /form" ? "x\r\n" : ""))
+                #expect(response.status == request.status, "\(request.line)")
+                #expect(response.values("access-control-allow-origin") == ["https://app.example"], "\(request.line)")
+                #expect(response.values("access-control-allow-credentials") == ["true"], "\(request.line)")
             }
         }
     }
 
     @Test("a preflight is denied by the requested method's route, even if other methods match no route")
     func forbidden() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = ["{match: {methods: DELETE}, cors: off, pool: main}"]
         let asks = "Origin: https://a.example\r\nAccess-Control-Request-Method: DELETE\r\n"
         try await serve(routes: routes, pools: ["main": backend], listener: "cors: {origins: \"*\"}") {
@@ -93,14 +93,14 @@ struct CORSRouteTests {
 
     @Test("the request and its response carry the same request ID")
     func requestID() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(
             routes: ["{match: {path: /off}, request_id: false, pool: main}", "{pool: main}"],
             pools: ["main": backend],
             listener: "request_id: true"
         ) { (node: RunningNode) async throws in
-            let answer = try node.exchange(Request.get("/", "X-Request-ID: mine"))
-            let id = answer["x-request-id"] ?? ""
+            let response = try node.exchange(Request.get("/", "X-Request-ID: mine"))
+            let id = response["x-request-id"] ?? ""
             #expect(id.count == 32 && backend.requests[0].values("x-request-id") == [id])
             #expect(try node.get("/off")["x-request-id"] == nil)
         }

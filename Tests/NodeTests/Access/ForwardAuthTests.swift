@@ -7,10 +7,10 @@ struct ForwardAuthTests {
     private static let person = "Accept: text/html,application/xhtml+xml,*/*;q=0.8"
 
     /// An auth service that accepts one cookie and sends a fixed response otherwise.
-    private func service(_ welcome: String, otherwise answer: String) throws -> Backend {
+    private func service(_ welcome: String, otherwise response: String) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(request["cookie"]?.contains("session=good") == true ? welcome : answer)
+                try connection.send(request["cookie"]?.contains("session=good") == true ? welcome : response)
             }
         }
     }
@@ -21,14 +21,14 @@ struct ForwardAuthTests {
         _ requests: [String],
         listener: String = ""
     ) async throws -> (answers: [Message], requests: [Message]) {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let route = "{forward_auth: {pool: auth, \(keys)}, pool: main}"
-        let answers = try await serve(routes: [route], pools: ["main": backend, "auth": service], listener: listener) {
+        let responses = try await serve(routes: [route], pools: ["main": backend, "auth": service], listener: listener) {
             (node: RunningNode) async throws in
             let client = try node.client()
             return try requests.map { try client.exchange($0) }
         }
-        return (answers, backend.requests)
+        return (responses, backend.requests)
     }
 
     @Test("Authelia gets the same request as from Traefik, and only its headers identify the user")
@@ -46,14 +46,14 @@ struct ForwardAuthTests {
             + "remote_email: root@example.com\r\nX-Forwarded-Uri: /public\r\nX-Original-URL: http://x/\r\n"
             + "Content-Length: 4\r\nIf-None-Match: \"a\"\r\n\r\nbody"
         let keys = "path: /api/authz/forward-auth, copy_headers: [Remote-User, Remote-Groups, Remote-Email]"
-        let (answers, requests) = try await self.exchange(
+        let (responses, requests) = try await self.exchange(
             keys,
             service,
             [post, Request.get("/a?b", "Remote-User: root\r\n\(Self.person)")]
         )
-        #expect(answers.map(\.status) == [200, 302])
-        #expect(answers[1]["location"] == "https://auth.example.com/?rd=x" && answers[1]["set-cookie"] == "seen=1")
-        #expect(answers[1].text.contains("302 Found"))
+        #expect(responses.map(\.status) == [200, 302])
+        #expect(responses[1]["location"] == "https://auth.example.com/?rd=x" && responses[1]["set-cookie"] == "seen=1")
+        #expect(responses[1].text.contains("302 Found"))
         #expect(requests.count == 1 && requests[0].text == "body")
         #expect(requests[0].values("remote-user") == ["alice"] && requests[0]["remote-groups"] == "admins,staff")
         #expect(
@@ -81,16 +81,16 @@ struct ForwardAuthTests {
             Request.with("POST", body: "x"),
         ]
         let trusted = "trusted_proxies: 127.0.0.1"
-        let (answers, passed) = try await self.exchange(keys, service, requests, listener: trusted)
-        #expect(answers.map(\.status) == [200, 302, 401])
-        #expect(answers[0]["set-cookie"] == "_oauth2_proxy=new; HttpOnly")
-        #expect(answers[1]["location"] == "/oauth2/sign_in?rd=%2Fa%3Fb%3D1%26c%3D2")
-        #expect(answers[2].text == "Unauthorized\n")
+        let (responses, passed) = try await self.exchange(keys, service, requests, listener: trusted)
+        #expect(responses.map(\.status) == [200, 302, 401])
+        #expect(responses[0]["set-cookie"] == "_oauth2_proxy=new; HttpOnly")
+        #expect(responses[1]["location"] == "/oauth2/sign_in?rd=%2Fa%3Fb%3D1%26c%3D2")
+        #expect(responses[2].text == "Unauthorized\n")
         #expect(passed.map { $0["x-auth-request-user"] } == ["alice"])
     }
 
     @Test("browser navigations are redirected to the login page, and scripts are not")
-    func readers() async throws {
+    func browsersAndScripts() async throws {
         let requests = [
             (Self.person, true), ("Accept: */*\r\nSec-Fetch-Mode: navigate", true),
             ("\(Self.person)\r\nX-Requested-With: com.example.app", true),
@@ -98,19 +98,19 @@ struct ForwardAuthTests {
             ("\(Self.person)\r\nX-Requested-With: XMLHttpRequest", false),
             ("\(Self.person)\r\nSec-Fetch-Mode: cors", false),
         ]
-        let answers = [
+        let responses = [
             (RawResponse.status("401 Unauthorized", "no"), "sign_in: /oauth2/sign_in", "/oauth2/sign_in?rd=%2Fx"),
             (RawResponse.status("302 Found", "", "Location: /login\r\nSet-Cookie: state=1"), "path: /", "/login"),
         ]
-        for (answer, keys, place) in answers {
-            for (readers, people, programs) in [("browsers", 302, 401), ("all", 302, 302), ("none", 401, 401)] {
-                let service = try Backend.answering(answer)
+        for (response, keys, place) in responses {
+            for (browsersAndScripts, people, programs) in [("browsers", 302, 401), ("all", 302, 302), ("none", 401, 401)] {
+                let service = try Backend.responding(response)
                 let (got, _) = try await self.exchange(
-                    "\(keys), sign_in_for: \(readers)",
+                    "\(keys), sign_in_for: \(browsersAndScripts)",
                     service,
                     requests.map { Request.get("/x", $0.0) }
                 )
-                #expect(got.map(\.status) == requests.map { $0.1 ? people : programs }, "\(keys) \(readers)")
+                #expect(got.map(\.status) == requests.map { $0.1 ? people : programs }, "\(keys) \(browsersAndScripts)")
                 #expect(got.allSatisfy { $0["location"] == ($0.status == 302 ? place : nil) })
             }
         }
@@ -131,27 +131,27 @@ struct ForwardAuthTests {
             ("path: /api/verify, sign_in: \"https://auth.example/?a\", return_to: path", "/x?y"),
         ]
     )
-    func wayBack(keys: String, page: String) async throws {
-        let service = try Backend.answering(RawResponse.status("401 Unauthorized", "no"))
-        let (answers, _) = try await self.exchange(keys, service, [Request.get("/x?y", Self.person)])
-        let told = answers[0]["location"]?.split(separator: "rd=").last.map(String.init) ?? ""
+    func returnURL(keys: String, page: String) async throws {
+        let service = try Backend.responding(RawResponse.status("401 Unauthorized", "no"))
+        let (responses, _) = try await self.exchange(keys, service, [Request.get("/x?y", Self.person)])
+        let told = responses[0]["location"]?.split(separator: "rd=").last.map(String.init) ?? ""
         #expect(told == page.replacing("/", with: "%2F").replacing(":", with: "%3A").replacing("?", with: "%3F"))
     }
 
     @Test("the auth service gets all or only the listed headers, and a long URL no more often than needed")
-    func sentFields() async throws {
+    func sentHeaders() async throws {
         let url = "/" + String(repeating: "u", count: 1_250)
-        let fields = "Cookie: a=b\r\nAuthorization: x\r\nX-Own: 1"
+        let headers = "Cookie: a=b\r\nAuthorization: x\r\nX-Own: 1"
         func asked(_ keys: String) async throws -> Message {
-            let service = try Backend.answering()
-            _ = try await self.exchange(keys, service, [Request.get(url, fields)])
+            let service = try Backend.responding()
+            _ = try await self.exchange(keys, service, [Request.get(url, headers)])
             return service.requests[0]
         }
         for (path, count) in [
             ("/api/authz/forward-auth", 1), ("/api/authz/auth-request", 1), ("/oauth2/auth", 1), ("/check", 3),
         ] {
             let request = try await asked("path: \(path)")
-            #expect(request.fields.count { $0.value.hasSuffix(url) } == count, "\(path)")
+            #expect(request.headers.count { $0.value.hasSuffix(url) } == count, "\(path)")
             #expect(request["cookie"] == "a=b" && request["authorization"] == "x" && request["x-own"] == "1")
         }
         let few = try await asked("path: /check, send_headers: [cookie, X-Original-URI]")
@@ -162,7 +162,7 @@ struct ForwardAuthTests {
 
     @Test("an auth service behind a proxy gets its configured Host and the client's original URL")
     func ownHost() async throws {
-        let service = try Backend.answering()
+        let service = try Backend.responding()
         let (_, requests) = try await self.exchange("host: login.example", service, [Request.get("/a")])
         #expect(service.requests[0]["host"] == "login.example" && requests[0]["host"] == "a.example")
         #expect(service.requests[0]["x-original-url"] == "http://a.example/a")
@@ -172,7 +172,7 @@ struct ForwardAuthTests {
     func bytes() async throws {
         // Latin-1, as in legacy directory services.
         let name = Array("J".utf8) + [0xFC] + Array("rgen M\u{FC}ller".utf8)
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let service = try Backend { connection in
             while try connection.request() != nil {
                 try connection.send(
@@ -190,25 +190,25 @@ struct ForwardAuthTests {
 
     @Test("requests are denied with 503 while the auth service fails")
     func failures() async throws {
-        let answers = [RawResponse.status("500 Internal Server Error", "secret trace"), "nonsense\r\n\r\n"]
-        for service in try answers.map({ try Backend.answering($0) }) + [try Backend.refusing()] {
-            let (answers, requests) = try await self.exchange("path: /", service, [Request.get()])
-            #expect(answers.map(\.status) == [503] && !answers[0].text.contains("trace"))
+        let responses = [RawResponse.status("500 Internal Server Error", "secret trace"), "nonsense\r\n\r\n"]
+        for service in try responses.map({ try Backend.responding($0) }) + [try Backend.refusing()] {
+            let (responses, requests) = try await self.exchange("path: /", service, [Request.get()])
+            #expect(responses.map(\.status) == [503] && !responses[0].text.contains("trace"))
             #expect(requests.isEmpty)
         }
     }
 
     @Test("the auth service gets the client details from a trusted proxy")
     func proxies() async throws {
-        let service = try Backend.answering()
-        let fields = "X-Forwarded-For: 203.0.113.9\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: shop.example"
-        let (answers, requests) = try await self.exchange(
+        let service = try Backend.responding()
+        let headers = "X-Forwarded-For: 203.0.113.9\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: shop.example"
+        let (responses, requests) = try await self.exchange(
             "path: /",
             service,
-            [Request.get("/x", fields)],
+            [Request.get("/x", headers)],
             listener: "trusted_proxies: 127.0.0.1"
         )
-        #expect(answers[0].status == 200 && requests[0]["x-forwarded-for"] == "203.0.113.9, 127.0.0.1")
+        #expect(responses[0].status == 200 && requests[0]["x-forwarded-for"] == "203.0.113.9, 127.0.0.1")
         #expect(service.requests[0]["x-forwarded-for"] == "203.0.113.9")
         #expect(service.requests[0]["x-original-url"] == "https://shop.example/x")
         #expect(service.requests[0]["x-forwarded-proto"] == "https")

@@ -9,13 +9,13 @@ struct TLSIdentityTests {
     private static let access = "basic_auth: {users: {ann: \"{PLAIN}x\", bob: \"{PLAIN}x\"}, user_header: X-User}"
 
     /// Builds a GET request with a user's credentials and extra headers.
-    private func get(_ path: String, _ user: String, _ fields: String..., password: String = "x") -> String {
+    private func get(_ path: String, _ user: String, _ headers: String..., password: String = "x") -> String {
         let credentials = Data("\(user):\(password)".utf8).base64EncodedString()
-        return Request.get(path, (["Authorization: Basic \(credentials)"] + fields).joined(separator: "\r\n"))
+        return Request.get(path, (["Authorization: Basic \(credentials)"] + headers).joined(separator: "\r\n"))
     }
 
     /// Sends each request on a new connection and returns the responses.
-    private func answers(
+    private func responses(
         _ requests: [String],
         routes: [String],
         pools: KeyValuePairs<String, Backend>,
@@ -30,7 +30,7 @@ struct TLSIdentityTests {
 
     @Test("a forged user name cannot select a pool through a route, map, split or hash")
     func pools() async throws {
-        let (main, other) = (try Backend.answering(RawResponse.ok("main")), try Backend.answering(RawResponse.ok("other")))
+        let (main, other) = (try Backend.responding(RawResponse.ok("main")), try Backend.responding(RawResponse.ok("other")))
         let yaml = """
             maps:
               place: {key: "${header:x-user}", exact: {ann: main, bob: other}}
@@ -68,7 +68,7 @@ struct TLSIdentityTests {
 
     @Test("a user that no map entry matches gets a not-found response")
     func noPool() async throws {
-        let main = try Backend.answering()
+        let main = try Backend.responding()
         let yaml = """
             maps: {place: {key: "${header:x-user}", exact: {ann: main}}}
             listeners: {web: {address: "127.0.0.1:0", \(Self.access), routes: [{pool: "${map:place}"}]}}
@@ -88,10 +88,10 @@ struct TLSIdentityTests {
             (0..<3).map { self.get("/a", "ann", "X-User: \($0)") }
             + (0..<3).map { self.get("/a", "bob", "X-User: \($0)") }
         for (listener, route) in [("", "rate_limit: \(limit), "), ("\n    rate_limit: \(limit)", "")] {
-            let statuses = try await self.answers(
+            let statuses = try await self.responses(
                 asked,
                 routes: ["{match: {path: /a}, \(route)pool: main}", "{basic_auth: off, pool: main}"],
-                pools: ["main": .answering()],
+                pools: ["main": .responding()],
                 listener: Self.access + listener
             )
             #expect(statuses == [200, 200, 429, 200, 200, 429])
@@ -102,21 +102,21 @@ struct TLSIdentityTests {
     func guesses() async throws {
         let guesses = (0..<3).map { self.get("/a", "ann", "X-User: \($0)", password: "guess \($0)") }
         let open = (0..<3).map { Request.get("/open", "X-User: \($0)") }
-        let statuses = try await self.answers(
+        let statuses = try await self.responses(
             guesses + open,
             routes: [
                 "{match: {path: /a}, rate_limit: {requests: 2, per: 1h, key: client_ip}, pool: main}",
                 "{basic_auth: off, rate_limit: {requests: 2, per: 1h, key: {header: x-user}}, pool: main}",
             ],
-            pools: ["main": .answering()]
+            pools: ["main": .responding()]
         )
         #expect(statuses == [401, 401, 429, 200, 200, 429])
     }
 
     @Test("backends see only the authenticated name, on every route and in every part of a request")
     func backends() async throws {
-        let backend = try Backend.answering()
-        let shadow = try Backend.answering()
+        let backend = try Backend.responding()
+        let shadow = try Backend.responding()
         let chunked =
             "Transfer-Encoding: chunked\r\nX-User: root\r\nConnection: X-User\r\n\r\n"
             + "1\r\na\r\n0\r\nX-User: root\r\nx_user: root\r\nX-Other: b\r\n\r\n"
@@ -126,7 +126,7 @@ struct TLSIdentityTests {
             self.get("/open", "ann", "X-USER: root"),
             self.get("/plain", "ann", "x_user: root"),
         ]
-        let statuses = try await self.answers(
+        let statuses = try await self.responses(
             asked,
             routes: [
                 "{match: {path: /a}, \(Self.access), mirror: {pool: shadow}, pool: main}",
@@ -146,11 +146,11 @@ struct TLSIdentityTests {
 
     @Test("the auth service gets the client's credentials but not its identity headers")
     func service() async throws {
-        let service = try Backend.answering(RawResponse.ok("", "Authorization: Bearer inner\r\nRemote-User: ann"))
-        let backend = try Backend.answering()
+        let service = try Backend.responding(RawResponse.ok("", "Authorization: Bearer inner\r\nRemote-User: ann"))
+        let backend = try Backend.responding()
         let asked = "Authorization: Bearer outer\r\nCookie: session=1\r\nRemote_User: root\r\nRemote-User: root"
         let keys = "copy_headers: [Authorization, Remote-User, Remote-Groups]"
-        let statuses = try await self.answers(
+        let statuses = try await self.responses(
             [
                 Request.get("/", asked + "\r\nremote-groups: admins"), Request.get("/api", asked),
                 Request.get("/", asked),
@@ -174,7 +174,7 @@ struct TLSIdentityTests {
     func log() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         for (format, expected) in [
             (
                 "json",
@@ -197,7 +197,7 @@ struct TLSIdentityTests {
                 for _ in 0..<2 { #expect(try node.exchange(self.get("/", "ann", "X-User: root")).status == 200) }
                 #expect(try node.exchange(self.get("/", "bob", "X-User: root", password: "y")).status == 401)
                 #expect(try node.exchange(self.get("/open", "ann", "X-User: root")).status == 200)
-                await node.beginEnd()
+                await node.beginShutdown()
                 try node.untilEnded()
             }
             let lines = try directory.text(of: "\(expected.count)\(format.utf8.count)").split(separator: "\n")

@@ -10,7 +10,7 @@ struct AuthorizationPathTests {
         method: String = "GET",
         listener: String = ""
     ) async throws -> (statuses: [Int], told: [Message], got: [String]) {
-        let (backend, service) = (try Backend.answering(), try Backend.answering())
+        let (backend, service) = (try Backend.responding(), try Backend.responding())
         let route = "{match: {host: a}, forward_auth: {pool: auth, path: /check}, pool: main}"
         let statuses = try await serve(
             routes: [route],
@@ -45,7 +45,7 @@ struct AuthorizationPathTests {
     }
 
     @Test("an ambiguous path reaches neither the auth service nor the backend")
-    func unclear() async throws {
+    func ambiguous() async throws {
         let targets = [
             "/public/..%2fadmin", "/public/%2e%2e%5Cadmin", "/public/..\\admin", "/public/..;/admin",
             "/public/..%3b/admin", "/public/%u002e%u002e/admin", "/admin%00/public", "/public/%c0%ae%C0%AE/admin",
@@ -57,20 +57,20 @@ struct AuthorizationPathTests {
     }
 
     @Test("a client cannot pass a different path to the backend in headers")
-    func fields() async throws {
-        let (backend, service) = (try Backend.answering(), try Backend.answering())
+    func headers() async throws {
+        let (backend, service) = (try Backend.responding(), try Backend.responding())
         let routes = [
             "{match: {path: /kept}, pool: main}",
             "{forward_auth: {pool: auth}, request_headers: {set: {x-a: \"${header:x-original-url}\"}}, pool: main}",
         ]
         try await serve(routes: routes, pools: ["main": backend, "auth": service]) {
             (node: RunningNode) async throws in
-            let fields = ["X-Original-URL", "X_Original_Url", "x-rewrite-url", "X_REWRITE-URL"].map { "\($0): /admin" }
+            let headers = ["X-Original-URL", "X_Original_Url", "x-rewrite-url", "X_REWRITE-URL"].map { "\($0): /admin" }
             for path in ["/public", "/kept"] {
-                #expect(try node.exchange(Request.get(path, fields.joined(separator: "\r\n"))).status == 200)
+                #expect(try node.exchange(Request.get(path, headers.joined(separator: "\r\n"))).status == 200)
             }
         }
-        let sent = backend.requests.map { request in request.fields.count { $0.name.lowercased().hasSuffix("url") } }
+        let sent = backend.requests.map { request in request.headers.count { $0.name.lowercased().hasSuffix("url") } }
         #expect(sent == [0, 4] && backend.requests[0]["x-a"] == "/admin")
         #expect(service.requests.map { $0.values("x-original-url") } == [["http://a.example/public"]])
     }
@@ -93,7 +93,7 @@ struct AuthorizationPathTests {
         ]
     )
     func others(listener: String, route: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             maps: {roles: {key: "${path}", prefix: {/public: anybody}}}
             listeners:
@@ -114,7 +114,7 @@ struct AuthorizationPathTests {
 
     @Test("the access log has the original path, not the normalized one")
     func logged() async throws {
-        let (backend, service) = (try Backend.answering(), try Backend.answering(RawResponse.ok("", "Remote-User: alice")))
+        let (backend, service) = (try Backend.responding(), try Backend.responding(RawResponse.ok("", "Remote-User: alice")))
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let yaml = """
@@ -133,7 +133,7 @@ struct AuthorizationPathTests {
                 let request = "POST \(target) HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\ny"
                 #expect(try node.exchange(request).status == 200)
             }
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         #expect(backend.record.now.targets == ["/admin?token=x", "/public/admin", "/body"])
@@ -143,7 +143,7 @@ struct AuthorizationPathTests {
 
     @Test("a host-like path prefix cannot bypass a per-path limit")
     func countedPath() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let limit = "{rate_limit: {requests: 1, per: 1h, key: path}, pool: main}"
         try await serve(routes: [limit], pools: ["main": backend]) { (node: RunningNode) async throws in
             let targets = ["/login", "//login", "/x/../login", "/%6Cogin", "//x/login"]
@@ -155,7 +155,7 @@ struct AuthorizationPathTests {
 
     @Test("a rejection has the response headers of the matching route")
     func refused() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path_prefix: /api}, response_headers: {set: {x-api: \"1\"}}, pool: main}", "{pool: main}",
         ]

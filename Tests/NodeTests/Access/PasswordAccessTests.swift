@@ -15,7 +15,7 @@ struct PasswordAccessTests {
 
     @Test("a valid password is accepted, and the backend gets the user name")
     func passwords() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path: /open}, basic_auth: off, pool: main}",
             "{match: {path: /page}, respond: {body: secret}}",
@@ -30,10 +30,10 @@ struct PasswordAccessTests {
             let forged = "Remote-User: root\r\nRemote_User: root"
             #expect(try client.get("/a", credentials("alice"), forged).status == 200)
             #expect(try client.get("/b", credentials("alice")).status == 200)
-            for fields in ["X: y", credentials("alice", "Secret"), credentials("bob"), "Authorization: Bearer x"] {
-                let answer = try client.get("/c", fields)
-                #expect(answer.status == 401, "\(fields)")
-                #expect(answer.values("www-authenticate") == [#"Basic realm="the \"team\"", charset="UTF-8""#])
+            for headers in ["X: y", credentials("alice", "Secret"), credentials("bob"), "Authorization: Bearer x"] {
+                let response = try client.get("/c", headers)
+                #expect(response.status == 401, "\(headers)")
+                #expect(response.values("www-authenticate") == [#"Basic realm="the \"team\"", charset="UTF-8""#])
             }
             #expect(try client.get("/open", "Remote-User: x").status == 200)
             #expect(try client.get("/page").status == 401)
@@ -50,7 +50,7 @@ struct PasswordAccessTests {
         let route = "{basic_auth: {users: {alice: \"\(Self.quick)\"}}, pool: main}"
         let body = String(repeating: "0123456789", count: 50_000)
         for pool in ["", "request_buffering: true"] {
-            let backend = try Backend.answering()
+            let backend = try Backend.responding()
             try await serve(routes: [route], pools: ["main": backend], pool: pool) { (node: RunningNode) async throws in
                 let client = try node.client()
                 try client.send(
@@ -68,7 +68,7 @@ struct PasswordAccessTests {
 
     @Test("a slow password check does not block other requests")
     func slow() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path: /slow}, basic_auth: {users: {alice: \"\(Self.slow)\"}}, pool: main}", "{pool: main}",
         ]
@@ -98,7 +98,7 @@ struct PasswordAccessTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let path = try directory.write("users", "alice:\(Self.quick)\n")
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let route = "{basic_auth: \(path), pool: main}"
         try await serve(routes: [route], pools: ["main": backend]) { (node: RunningNode) async throws in
             #expect(try node.exchange(Request.get("/", self.credentials("alice"))).status == 200)
@@ -117,7 +117,7 @@ struct PasswordAccessTests {
     func log() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web:
@@ -130,7 +130,7 @@ struct PasswordAccessTests {
         try await serve(yaml: yaml, stopping: [backend]) { node in
             #expect(try node.exchange(Request.get("/", self.credentials("alice", "hunter2"))).status == 401)
             #expect(try node.get().status == 401)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         let text = try directory.text(of: "access.log")

@@ -21,7 +21,7 @@ struct JWTAccessTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let path = try directory.write("keys.json", Self.keys)
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let route =
             "{jwt: {jwks_file: \"\(path)\", issuer: \"https://login.example.com\", audience: api, "
             + "claim_headers: {x-user: sub, x-roles: realm_access.roles, x-email: email}}, pool: main}"
@@ -46,7 +46,7 @@ struct JWTAccessTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let path = try directory.write("keys.json", Self.keys)
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path: /a}, jwt: {jwks_file: \"\(path)\", cookie: session}, pool: main}",
             "{match: {path: /b}, jwt: {jwks_file: \"\(path)\", cookie: session, audience: other}, pool: main}",
@@ -64,7 +64,7 @@ struct JWTAccessTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let path = try directory.write("keys.json", Self.keys)
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
 
             listeners:
@@ -88,7 +88,7 @@ struct JWTAccessTests {
             #expect(try client.get("/a?t=wrong", "Authorization: Bearer \(Self.token)").status == 200)
             // Where the parameter is not a token, it belongs to the application.
             #expect(try client.get("/open?t=1").status == 200)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         #expect(backend.requests.map(\.target) == ["/a?x=%20&y", "/a", "/a", "/open?t=1"])
@@ -100,8 +100,8 @@ struct JWTAccessTests {
 
     @Test("a token accepted on one route is verified again by another route with the same keys")
     func rules() async throws {
-        let keys = try Backend.answering(RawResponse.ok(Self.keys))
-        let backend = try Backend.answering()
+        let keys = try Backend.responding(RawResponse.ok(Self.keys))
+        let backend = try Backend.responding()
         func route(_ path: String, _ rules: String) -> String {
             "{match: {path: \(path)}, jwt: {jwks_url: \"http://\(keys.address)/\", \(rules)}, pool: main}"
         }

@@ -13,8 +13,8 @@ import Testing
         var lapsed = StaleOverrideTracker()
         for second in 0..<100 {
             let now = Duration.seconds(second)
-            if named.contains(second) { lapsed.heard([.init(key: Self.key, inFlight: 0)], at: now) }
-            let ended = lapsed.review(gone.contains(second) ? [Self.subject: Self.key] : [:], at: now)
+            if named.contains(second) { lapsed.observe([.init(key: Self.key, inFlight: 0)], at: now) }
+            let ended = lapsed.update(gone.contains(second) ? [Self.subject: Self.key] : [:], at: now)
             if !ended.isEmpty { return second }
         }
         return nil
@@ -39,10 +39,10 @@ import Testing
     func kept() {
         let time = HybridTime(milliseconds: 1_700_000_000_000)
         var decision = BackendOverride(subject: Self.subject, value: 1, time: time, origin: "a")
-        #expect(!decision.isKept && decision.timeLeft(wall: time.milliseconds) == nil)
-        decision.expiry = BackendOverride.keptExpiry(from: time.milliseconds)
-        #expect(decision.isKept && decision.timeLeft(wall: time.milliseconds) == nil)
+        #expect(!decision.isPermanent && decision.timeLeft(wall: time.milliseconds) == nil)
+        decision.expiry = BackendOverride.permanentExpiry(from: time.milliseconds)
+        #expect(decision.isPermanent && decision.timeLeft(wall: time.milliseconds) == nil)
         decision.expiry = time.milliseconds + 8_760 * 3_600_000
-        #expect(!decision.isKept && decision.timeLeft(wall: time.milliseconds) == 8_760 * 3_600_000)
+        #expect(!decision.isPermanent && decision.timeLeft(wall: time.milliseconds) == 8_760 * 3_600_000)
     }
 }

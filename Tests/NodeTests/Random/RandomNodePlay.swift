@@ -29,13 +29,13 @@ struct RandomNodeScenario: Sendable {
     }
 
     /// The response timeout in seconds, far above the configured timeouts.
-    private static let patience = 60
+    private static let responseTimeout = 60
     /// The time limit of the whole scenario in seconds.
     private static let limit = 300
     private static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 
     private let files: [RandomConfigurationGenerator.Result]
-    private let folder: String
+    private let directory: String
     private let keyFile: String
     private let tally: Monitor<Counters>
     private let waits = WaitTracker()
@@ -51,7 +51,7 @@ struct RandomNodeScenario: Sendable {
         _ maker: inout FuzzInputGenerator
     ) throws {
         self.files = files
-        self.folder = directory.path
+        self.directory = directory.path
         self.keyFile = try directory.write("cluster.key", Self.key)
         self.tally = tally
         self.seeds = (0..<6).map { _ in maker.next() }
@@ -64,7 +64,7 @@ struct RandomNodeScenario: Sendable {
         try await self.waits.limit(seconds: Self.limit) {
             try await self.serve("one", joining: nil) { one in
                 let address = try await self.waits.during("the members of one") {
-                    try await one.node.members().first { $0.isOwn }?.address
+                    try await one.node.members().first { $0.isSelf }?.address
                 }
                 try await self.serve("two", joining: address) { two in try await self.play([one, two]) }
             }
@@ -76,10 +76,10 @@ struct RandomNodeScenario: Sendable {
         return """
 
             \(self.files[file].draft.document)
-            node: {name: \(name), threads: 2, state_directory: \(self.folder)}
+            node: {name: \(name), threads: 2, state_directory: \(self.directory)}
             drain: {notice: 0s, deadline: 1s}
             admin: {address: "127.0.0.1:0"}
-            log: {access: \(self.folder)/access.log}
+            log: {access: \(self.directory)/access.log}
             cluster: {address: "127.0.0.1:0", \(join)gossip_interval: 20ms, key_file: \(self.keyFile)}
             """
     }
@@ -129,9 +129,9 @@ struct RandomNodeScenario: Sendable {
         let endpoint = member.node.endpoint(name)
         do {
             if listener.http2, maker.chance(30) {
-                try self.askInFrames(endpoint, listener, &maker)
+                try self.sendHTTP2(endpoint, listener, &maker)
             } else {
-                try self.askInText(endpoint, listener, &maker)
+                try self.sendHTTP1(endpoint, listener, &maker)
             }
         } catch WireError.truncated, WireError.reset, WireError.system {
             // The node has ended the connection.
@@ -142,7 +142,7 @@ struct RandomNodeScenario: Sendable {
 
     private func request(for listener: Listener, _ maker: inout FuzzInputGenerator) -> RandomRequest {
         var request = RandomRequest(for: listener, &maker)
-        request.fields.append(("x-number", "1"))
+        request.headers.append(("x-number", "1"))
         self.tally.update { $0.asked += 1 }
         return request
     }
@@ -158,10 +158,10 @@ struct RandomNodeScenario: Sendable {
         }
     }
 
-    private func askInText(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
+    private func sendHTTP1(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
         let client = try Client(endpoint)
         defer { client.close() }
-        client.stream.setDeadline(seconds: Self.patience)
+        client.stream.setDeadline(seconds: Self.responseTimeout)
         for _ in 0...maker.below(4) {
             let request = self.request(for: listener, &maker)
             let text = request.text(isChunked: maker.chance(30))
@@ -178,11 +178,11 @@ struct RandomNodeScenario: Sendable {
         }
     }
 
-    private func askInFrames(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
+    private func sendHTTP2(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
         // Use flow control windows that never fill, for both the connection and its streams.
         let client = try RawHTTP2Peer(endpoint, settings: [4: Int(Int32.max)])
         defer { client.stream.close() }
-        client.stream.setDeadline(seconds: Self.patience)
+        client.stream.setDeadline(seconds: Self.responseTimeout)
         try client.grantAll()
         let requests = (0...maker.below(4)).map { _ in self.request(for: listener, &maker) }
         let streams = try requests.map { request in
@@ -194,7 +194,7 @@ struct RandomNodeScenario: Sendable {
         }
         for (request, stream) in zip(requests, streams) {
             var status = 0
-            try self.await([request], at: endpoint) { status = try client.answer(on: stream).status }
+            try self.await([request], at: endpoint) { status = try client.response(on: stream).status }
             self.tally.update { $0.statuses[status, default: 0] += 1 }
         }
     }

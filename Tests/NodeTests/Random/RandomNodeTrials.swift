@@ -23,10 +23,10 @@ import Testing
         "pools.health_check.type",
     ]
 
-    @Test func requestsToRandomNodesComeToAnEnd() async throws {
+    @Test func requestsToRandomNodesComplete() async throws {
         let all = Monitor(RandomNodeScenario.Counters())
         // No iterations in normal runs, because each takes seconds.
-        try await tryInputs(0) { maker in
+        try await checkProperty(0) { maker in
             let tally = try await Self.play(&maker)
             all.update { $0.add(tally) }
         }
@@ -46,12 +46,12 @@ import Testing
         let backends = try (0..<5).map { number in
             try Backend { connection in
                 var maker = FuzzInputGenerator(seed: seed &+ UInt64(number) << 32 &+ UInt64(connection.index))
-                try Self.answer(connection, &maker, tally)
+                try Self.response(connection, &maker, tally)
             }
         }
         defer { for backend in backends { backend.stop() } }
-        var host = try FuzzEnvironment(backends: backends.map(\.address), folder: directory.path)
-        host.without = Self.others
+        var host = try FuzzEnvironment(backends: backends.map(\.address), directory: directory.path)
+        host.excludedKeys = Self.others
         host.durations = ["100ms", "500ms", "1s"]
         var drafts = RandomConfigurationGenerator(host: host, checkRegex: RegularExpression.validate)
         let files = try (0..<3).map { _ in try drafts.make(&maker) }
@@ -80,19 +80,19 @@ import Testing
         try #require(configuration.listeners.allSatisfy { $0.address == any && $0.socket == nil })
     }
 
-    private static func answer(
+    private static func response(
         _ connection: BackendConnection,
         _ maker: inout FuzzInputGenerator,
         _ tally: Monitor<RandomNodeScenario.Counters>
     ) throws {
         while let request = try connection.stream.readRequest() {
             if request["x-number"] != nil { tally.update { $0.reached += 1 } }
-            let answer = RandomResponse.made(to: request.method, &maker)
-            for piece in answer.pieces { try connection.send(piece) }
-            switch answer.end {
-            case .kept: break
+            let response = RandomResponse.random(to: request.method, &maker)
+            for piece in response.chunks { try connection.send(piece) }
+            switch response.end {
+            case .keptAlive: break
             case .closed: return
-            case .silent:
+            case .stalled:
                 connection.stream.setDeadline(milliseconds: 300)
                 return connection.waitForEnd()
             case .reset: return connection.reset()

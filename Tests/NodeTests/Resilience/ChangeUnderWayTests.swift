@@ -25,7 +25,7 @@ struct InFlightChangeTests {
     private func busyBackend(_ gate: ThreadLatch) throws -> (backend: Backend, entry: String) {
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok("busy"))
             }
         }
@@ -65,7 +65,7 @@ struct InFlightChangeTests {
                     count += 1
                     return count
                 }
-                guard attempt > 1 else { return try broken.pass() }
+                guard attempt > 1 else { return try broken.wait() }
                 try connection.send(RawResponse.ok("again"))
             }
         }
@@ -105,7 +105,7 @@ struct InFlightChangeTests {
         let gate = ThreadLatch()
         let stalling = try Backend { connection in
             _ = try connection.request()
-            try gate.pass()
+            try gate.wait()
             try connection.send("HTTP/1.1 200 O")
             connection.waitForEnd()
         }

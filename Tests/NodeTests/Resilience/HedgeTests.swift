@@ -68,7 +68,7 @@ struct HedgeTests {
         arguments: [1, 2],
         [RawResponse.status("503 Service Unavailable", "busy"), "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n"]
     )
-    func unwanted(refusing: Int, refusal: String) async throws {
+    func unwanted(refusing: Int, rejection: String) async throws {
         let attempts = Monitor(0)
         let halves = Monitor(0)
         let isRefused = Monitor(false)
@@ -76,23 +76,23 @@ struct HedgeTests {
             try attempts.wait("the second attempt") { $0 >= 2 }
             guard attempt <= 2 else { return try connection.send(RawResponse.ok("\(attempt)")) }
             // Both heads arrive in two chunks, which must not be mixed up.
-            let answer = attempt == refusing ? refusal : RawResponse.ok("\(attempt)")
+            let response = attempt == refusing ? rejection : RawResponse.ok("\(attempt)")
             if attempt != refusing { try halves.wait("the refusal's first bytes") { $0 == 1 } }
-            try connection.send(String(answer.prefix(20)))
+            try connection.send(String(response.prefix(20)))
             halves.update { $0 += 1 }
             if attempt == refusing {
                 try halves.wait("the other answer's first bytes") { $0 == 2 }
             } else {
                 try isRefused.wait("the refusal") { $0 }
             }
-            try connection.send(String(answer.dropFirst(20)))
+            try connection.send(String(response.dropFirst(20)))
             if attempt == refusing { isRefused.update { $0 = true } }
         }
         try await serve(backends[0], backends[1], pool: Self.choosy) { (node: RunningNode) async throws in
             let client = try node.client()
-            let answer = try client.get()
-            #expect(answer.status == 200)
-            #expect(answer.text == "\(3 - refusing)")
+            let response = try client.get()
+            #expect(response.status == 200)
+            #expect(response.text == "\(3 - refusing)")
             #expect(backends.map(\.requests.count) == [1, 1])
             #expect(try client.get().text == "3")
         }
@@ -112,9 +112,9 @@ struct HedgeTests {
             isRefused.update { $0 = true }
         }
         try await serve(backends[0], backends[1], pool: Self.choosy) { (node: RunningNode) async throws in
-            let answer = try node.client().get()
-            #expect(answer.status == 503)
-            #expect(answer.text == "2")
+            let response = try node.client().get()
+            #expect(response.status == 503)
+            #expect(response.text == "2")
             #expect(backends.map(\.requests.count) == [1, 1])
         }
     }

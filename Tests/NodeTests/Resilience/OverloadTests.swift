@@ -28,7 +28,7 @@ struct OverloadTests {
 
     @Test("connections over a listener's limit wait in the backlog")
     func listener() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await Self.serveFew(backend, listener: ", max_connections: 2") { (node: RunningNode) async throws in
             let clients = try (0..<2).map { _ in try node.client() }
             for client in clients { #expect(try client.get("/in").status == 200) }
@@ -50,7 +50,7 @@ struct OverloadTests {
 
     @Test("a reload that raises the limit admits waiting clients")
     func reload() async throws {
-        let (backend, directory) = (try Backend.answering(), try PrivateDirectory())
+        let (backend, directory) = (try Backend.responding(), try PrivateDirectory())
         defer {
             backend.stop()
             directory.remove()
@@ -75,14 +75,14 @@ struct OverloadTests {
 
     @Test("clients over the node's limit get 503 with Retry-After")
     func node() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await Self.serveFew(backend, node: ", max_connections: 2") { (node: RunningNode) async throws in
             let clients = try (0..<2).map { _ in try node.client() }
             for client in clients { #expect(try client.get().status == 200) }
             let turnedAway = try node.client()
-            let answer = try turnedAway.exchange(Request.with("POST", body: "order"))
-            LocalResponseStatusTests.expect(answer, 503, "connection_limit_reached", closes: true)
-            #expect(answer["retry-after"] == "1")
+            let response = try turnedAway.exchange(Request.with("POST", body: "order"))
+            LocalResponseStatusTests.expect(response, 503, "connection_limit_reached", closes: true)
+            #expect(response["retry-after"] == "1")
             #expect(try turnedAway.hasEnded())
             // An HTTP/2 client gets SETTINGS and GOAWAY, with no stream processed.
             let modern = try node.client()
@@ -127,7 +127,7 @@ struct OverloadTests {
 
     @Test("only a few clients are served under memory pressure")
     func memory() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         // The test process alone exceeds this limit.
         try await Self.serveFew(backend, node: ", max_memory: 16MiB") { (node: RunningNode) async throws in
             let client = try node.client()
@@ -146,7 +146,7 @@ struct OverloadTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.pass() }
+                if request.target == "/held" { try gate.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -158,9 +158,9 @@ struct OverloadTests {
             try held.send(Request.get("/held"))
             try backend.record.wait("the first request") { $0.requests.count == 1 }
             let other = try node.client()
-            let answer = try other.get()
-            LocalResponseStatusTests.expect(answer, 503, "connection_limit_reached")
-            #expect(answer["retry-after"] == "1")
+            let response = try other.get()
+            LocalResponseStatusTests.expect(response, 503, "connection_limit_reached")
+            #expect(response["retry-after"] == "1")
             gate.open()
             #expect(try held.response().status == 200)
             #expect(try other.get().status == 200)
@@ -171,7 +171,7 @@ struct OverloadTests {
 
     @Test("a client that sends its body below min_rate gets 408")
     func slowSender() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let listener = "limits: {min_rate: 100KiB}\ntimeouts: {body: 200ms}"
         try await serve(backend, listener: listener) { (node: RunningNode) async throws in
             let client = try node.client()
@@ -214,7 +214,7 @@ struct OverloadTests {
     func slowEnd() async throws {
         let body = String(repeating: "x", count: 60_000)
         let listener = "limits: {min_rate: 1GiB}\n    timeouts: {idle: 200ms}"
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = ["{match: {path: /own}, respond: {body: \(body)}}", "{pool: main}"]
         try await serve(routes: routes, pools: ["main": backend], listener: listener) {
             (node: RunningNode) async throws in

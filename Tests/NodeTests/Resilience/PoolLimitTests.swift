@@ -9,7 +9,7 @@ struct PoolLimitTests {
         try (0..<2).map { _ in
             try Backend { connection in
                 while let request = try connection.request() {
-                    if request.target.contains("held") { try gate.pass() }
+                    if request.target.contains("held") { try gate.wait() }
                     try connection.send(RawResponse.ok())
                 }
             }
@@ -45,7 +45,7 @@ struct PoolLimitTests {
         let pools = "pools: {main: {backends: [\(list)], max_connections: 2}}"
         try await withCluster(pools: pools, stopping: backends) { cluster in
             let (one, two) = (try await cluster.start("one"), try await cluster.start("two"))
-            for node in [one, two] { try await node.untilLiving("one", "two") }
+            for node in [one, two] { try await node.untilAlive("one", "two") }
             let held = try (0..<2).map { _ in try one.client() }
             for client in held { try client.send(Request.get("/held")) }
             // Each backend gets one request.

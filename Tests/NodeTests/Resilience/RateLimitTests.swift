@@ -10,16 +10,16 @@ struct RateLimitTests {
 
     @Test("a client over the limit gets 429, and others are unaffected")
     func client() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let limit = "rate_limit: {requests: 2, per: 1h, key: client_ip}"
         try await serve(backend, listener: limit, rest: Self.admin) { (node: RunningNode) async throws in
             let greedy = try Client(node.endpoint, from: .ip("127.0.0.9", port: 0))
             for _ in 0..<2 { #expect(try greedy.get().status == 200) }
             // Rejecting a request with a small body keeps the connection open.
             for request in [Request.get(), Request.with("POST", body: "order")] {
-                let answer = try greedy.exchange(request)
-                LocalResponseStatusTests.expect(answer, 429, "http_request_denied")
-                let seconds = try #require(Int(answer["retry-after"] ?? ""))
+                let response = try greedy.exchange(request)
+                LocalResponseStatusTests.expect(response, 429, "http_request_denied")
+                let seconds = try #require(Int(response["retry-after"] ?? ""))
                 #expect((1...1_800).contains(seconds))
             }
             // A new connection counts as the same client.
@@ -33,7 +33,7 @@ struct RateLimitTests {
     @Test("clients behind a trusted proxy have separate limits")
     func trueClient() async throws {
         let limit = "rate_limit: {requests: 1, per: 1h, key: client_ip}\ntrusted_proxies: 127.0.0.1"
-        try await serve(.answering(), listener: limit) { node in
+        try await serve(.responding(), listener: limit) { node in
             let proxy = try node.client()
             let clients = ["203.0.113.1", "203.0.113.2", "203.0.113.1", "203.0.113.3"]
             let statuses = try clients.map { try proxy.get("/", "X-Forwarded-For: \($0)").status }
@@ -43,7 +43,7 @@ struct RateLimitTests {
 
     @Test("a route's limit applies by its key, in addition to the listener's")
     func route() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path: /api}, rate_limit: {requests: 1, per: 1h, key: {header: x-user}}, pool: main}",
             "{match: {body: {json_pointer: /a, present: true}}, rate_limit: {requests: 1, per: 1h}, pool: main}",
@@ -74,12 +74,12 @@ struct RateLimitTests {
             "{response_headers: {set: {access-control-allow-origin: \"\(value)\"}}, "
             + "\(isRoutes ? limit + ", " : "")pool: main}"
         let other = "{match: {path: /other}, pool: main}"
-        try await serve(routes: [other, route], pools: ["main": .answering()], listener: isRoutes ? "" : limit) {
+        try await serve(routes: [other, route], pools: ["main": .responding()], listener: isRoutes ? "" : limit) {
             (node: RunningNode) async throws in
             let client = try node.client()
             func ask(_ method: String, _ path: String = "/") throws -> String {
-                let answer = try client.exchange("\(method) \(path) HTTP/1.1\r\nHost: a\r\nOrigin: b\r\n\r\n")
-                return "\(answer.status) \(answer["access-control-allow-origin"] ?? "-")"
+                let response = try client.exchange("\(method) \(path) HTTP/1.1\r\nHost: a\r\nOrigin: b\r\n\r\n")
+                return "\(response.status) \(response["access-control-allow-origin"] ?? "-")"
             }
             let expected = ["200", "200", "429"].map { "\($0) \(value == "*" ? "*" : "b")" }
             #expect(try (0..<3).map { _ in try ask("OPTIONS") } == expected)
@@ -90,7 +90,7 @@ struct RateLimitTests {
 
     @Test("all spellings of a path share one limit")
     func spelling() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let route = "{match: {path: /search}, rate_limit: {requests: 2, per: 1h, key: path}, pool: main}"
         let routes = [route, "{pool: main}"]
         try await serve(routes: routes, pools: ["main": backend]) { (node: RunningNode) async throws in
@@ -102,7 +102,7 @@ struct RateLimitTests {
 
     @Test("a reload does not reset the buckets")
     func reload() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         defer { backend.stop() }
         let yaml = """
             listeners:
@@ -119,12 +119,12 @@ struct RateLimitTests {
 
     @Test("a limit is shared across the cluster")
     func cluster() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let limits = "rate_limit: {requests: 5, per: 1h, key: {header: x-user}}"
         let pools = "pools: {main: {backends: [\"\(backend.address)\"]}}"
         try await withCluster(pools: pools, listener: limits, stopping: [backend]) { cluster in
             let (one, two) = (try await cluster.start("one"), try await cluster.start("two"))
-            for node in [one, two] { try await node.untilLiving("one", "two") }
+            for node in [one, two] { try await node.untilAlive("one", "two") }
             // Enough users that the first have been gossiped before the last are done.
             let users = (0..<100).map { "X-User: \($0)" }
             let client = try one.client()

@@ -10,7 +10,7 @@ struct RetryPolicyTests {
 
     /// A backend that responds with a busy page.
     private static func busy() throws -> Backend {
-        try Backend.answering(RawResponse.status("503 Service Unavailable", "busy"))
+        try Backend.responding(RawResponse.status("503 Service Unavailable", "busy"))
     }
 
     private func pool(_ retries: String) -> String { "passive_health: off\nretries: \(retries)" }
@@ -19,12 +19,12 @@ struct RetryPolicyTests {
 
     @Test("a retryable response is discarded, and its connection is reused")
     func status() async throws {
-        let (busy, working) = (try Self.busy(), try Backend.answering())
+        let (busy, working) = (try Self.busy(), try Backend.responding())
         try await serve(busy, working, pool: self.pool("{\(Self.statuses)}")) { (node: RunningNode) async throws in
             let client = try node.client()
             for _ in 0..<8 {
-                let answer = try client.get()
-                #expect(answer.status == 200 && answer.text == "ok")
+                let response = try client.get()
+                #expect(response.status == 200 && response.text == "ok")
             }
             #expect(working.requests.count == 8)
             #expect(busy.requests.count > 1)
@@ -34,16 +34,16 @@ struct RetryPolicyTests {
 
     @Test("a non-retryable status reaches the client, as does the last backend's")
     func statusForTheClient() async throws {
-        let failing = try Backend.answering(RawResponse.status("500 Internal Server Error", "no"))
-        try await serve(failing, try Backend.answering(), pool: self.pool("{\(Self.statuses)}")) {
+        let failing = try Backend.responding(RawResponse.status("500 Internal Server Error", "no"))
+        try await serve(failing, try Backend.responding(), pool: self.pool("{\(Self.statuses)}")) {
             (node: RunningNode) async throws in
-            let answers = try (0..<2).map { _ in try node.get().status }
-            #expect(answers.sorted() == [200, 500])
+            let responses = try (0..<2).map { _ in try node.get().status }
+            #expect(responses.sorted() == [200, 500])
         }
         let busy = [try Self.busy(), try Self.busy()]
         try await serve(busy[0], busy[1], pool: self.pool("{\(Self.statuses)}")) { (node: RunningNode) async throws in
-            let answer = try node.get()
-            #expect(answer.status == 503 && answer.text == "busy")
+            let response = try node.get()
+            #expect(response.status == 503 && response.text == "busy")
             #expect(busy.map(\.requests.count) == [1, 1])
         }
     }
@@ -69,17 +69,17 @@ struct RetryPolicyTests {
     }
 
     @Test("a short discarded response is drained, and a long one is not", arguments: [true, false])
-    func restOfTheAnswer(isShort: Bool) async throws {
+    func restOfTheResponse(isShort: Bool) async throws {
         let gate = ThreadLatch()
         let busy = try Backend { connection in
             while try connection.request() != nil {
                 let length = isShort ? 8 : 100_000
                 try connection.send("HTTP/1.1 503 Service Unavailable\r\nContent-Length: \(length)\r\n\r\nbusy")
-                if isShort { try gate.pass() } else { connection.waitForEnd() }
+                if isShort { try gate.wait() } else { connection.waitForEnd() }
                 try connection.send("busy")
             }
         }
-        let working = try Backend.answering()
+        let working = try Backend.responding()
         try await serve(busy, working, pool: self.pool("{\(Self.statuses)}"), rest: Self.admin) {
             (node: RunningNode) async throws in
             while busy.requests.isEmpty { #expect(try node.get().status == 200) }
@@ -103,7 +103,7 @@ struct RetryPolicyTests {
             _ = try connection.request()
             connection.waitForEnd()
         }
-        let working = try Backend.answering()
+        let working = try Backend.responding()
         try await serve(hanging, working, pool: self.pool("{per_try_timeout: 50ms}")) {
             (node: RunningNode) async throws in
             while hanging.requests.isEmpty { #expect(try node.get().status == 200) }
@@ -137,7 +137,7 @@ struct RetryPolicyTests {
             #expect(backends.reduce(0) { $0 + $1.requests.count } == 1)
         }
         let broken = try Backend { connection in _ = try connection.request() }
-        let working = try Backend.answering()
+        let working = try Backend.responding()
         let yaml = """
             listeners:
               web:
@@ -158,7 +158,7 @@ struct RetryPolicyTests {
 
     @Test("the retry budget prevents a retry storm")
     func budget() async throws {
-        let (busy, working) = (try Self.busy(), try Backend.answering())
+        let (busy, working) = (try Self.busy(), try Backend.responding())
         let retries = self.pool("{\(Self.statuses), budget: 0%}")
         try await serve(busy, working, pool: retries, rest: Self.admin) {
             (node: RunningNode) async throws in
@@ -183,7 +183,7 @@ struct RetryPolicyTests {
                 if attempt == 1 {
                     try connection.send(RawResponse.status("503 Service Unavailable"))
                 } else {
-                    if request.target == "/held" { try gate.pass() }
+                    if request.target == "/held" { try gate.wait() }
                     try connection.send(RawResponse.ok())
                 }
             }

@@ -24,8 +24,8 @@ struct BodyRoutingTests {
         }
     }
 
-    private func post(_ body: String, _ fields: String = "") -> String {
-        "POST / HTTP/1.1\r\nHost: a\r\n\(fields)Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
+    private func post(_ body: String, _ headers: String = "") -> String {
+        "POST / HTTP/1.1\r\nHost: a\r\n\(headers)Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
     }
 
     private func chunked(_ pieces: [String]) -> String {
@@ -100,15 +100,15 @@ struct BodyRoutingTests {
         try await serveTwo { node, gold, main in
             let client = try node.client()
             let json = #"{"user": {"plan": "gold"}}"#
-            let fields = "Expect: 100-continue\r\n"
-            let request = post(json, fields)
+            let headers = "Expect: 100-continue\r\n"
+            let request = post(json, headers)
             try client.send(String(request.dropLast(json.count)))
             #expect(try client.response().startLine == "HTTP/1.1 100 Continue")
             try client.send(json)
             #expect(try client.response().text == "gold:" + json)
             #expect(gold.requests.first?["expect"] == nil)
             // For an oversized Content-Length, the backend decides whether to send 100 Continue.
-            try client.send("POST / HTTP/1.1\r\nHost: a\r\n\(fields)Content-Length: 2000\r\n\r\n")
+            try client.send("POST / HTTP/1.1\r\nHost: a\r\n\(headers)Content-Length: 2000\r\n\r\n")
             try client.send(String(repeating: "x", count: 2_000))
             #expect(try client.response().text.count == 2_005)
             #expect(main.requests.first?["expect"] == "100-continue")
@@ -130,8 +130,8 @@ struct BodyRoutingTests {
                     }
                 }
             }
-            let answer = try client.response()
-            #expect(answer.status == 408 && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.status == 408 && response["connection"] == "close")
             #expect(gold.requests.isEmpty && main.requests.isEmpty)
         }
     }
@@ -199,8 +199,8 @@ struct BodyRoutingTests {
 
     @Test("a request whose body is buffering during a reload uses the new routes")
     func reload() async throws {
-        let backend = try Backend.answering(RawResponse.ok("old"))
-        let other = try Backend.answering(RawResponse.ok("new"))
+        let backend = try Backend.responding(RawResponse.ok("old"))
+        let other = try Backend.responding(RawResponse.ok("new"))
         func yaml(_ pool: Backend, _ match: String) -> String {
             """
             listeners:
@@ -228,7 +228,7 @@ struct BodyRoutingTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -255,15 +255,15 @@ struct BodyRoutingTests {
                 let client = try node.client()
                 clients.append(client)
                 try client.send(body)
-                var (waiting, refusals) = (-1, 0)
-                while index > 0, waiting != index, refusals == 0 {
+                var (waiting, rejections) = (-1, 0)
+                while index > 0, waiting != index, rejections == 0 {
                     waiting = try await node.metric(#"apus_pool_waiting{pool="main"}"#)
-                    refusals = try await node.metric(refused)
+                    rejections = try await node.metric(refused)
                     guard .now < end else {
                         throw WireError.hang("waiting for \(index) requests to wait, not \(waiting)")
                     }
                 }
-                if refusals > 0 { break }
+                if rejections > 0 { break }
             }
             #expect(try await node.metric(refused) == 1)
             gate.open()

@@ -8,7 +8,7 @@ struct ErrorPageTests {
     private static let program = "Accept: application/json"
 
     @Test("browsers get HTML, API clients get JSON, and others get plain text")
-    func usual() async throws {
+    func defaultPages() async throws {
         let gone = try Backend.refusing()
         try await serve(routes: ["{match: {path_prefix: /gone}, pool: gone}"], pools: ["gone": gone]) { node in
             let client = try node.client()
@@ -28,7 +28,7 @@ struct ErrorPageTests {
     }
 
     @Test("custom pages take precedence, escape their values, and are reread on reload")
-    func own() async throws {
+    func customPages() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let page = try directory.write("404.html", "<p>${status} ${phrase} ${path} ${header:x-a} ${none}</p>")
@@ -94,9 +94,9 @@ struct ErrorPageTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 let status = request.target.dropFirst()
-                let fields = "Retry-After: 7\r\nX-Secret: trace\r\nContent-Type: text/html"
+                let headers = "Retry-After: 7\r\nX-Secret: trace\r\nContent-Type: text/html"
                 let body = request.method == "HEAD" ? "" : "stack trace"
-                try connection.send(RawResponse.status("\(status) Oops", body, fields))
+                try connection.send(RawResponse.status("\(status) Oops", body, headers))
             }
         }
         let route = "{intercept_errors: [5xx, 404], pool: main}"

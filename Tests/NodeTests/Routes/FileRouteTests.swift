@@ -15,22 +15,22 @@ struct FileRouteTests {
         listener: String = "",
         _ body: (RunningNode, PrivateDirectory) async throws -> Void
     ) async throws {
-        let folder = try PrivateDirectory()
-        defer { folder.remove() }
-        _ = try folder.write("index.html", "home")
-        _ = try folder.write("long.txt", Self.long)
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        _ = try directory.write("index.html", "home")
+        _ = try directory.write("long.txt", Self.long)
         try await Harness.serve(
-            routes: ["{files: \(folder.path)\(keys)}"],
-            pools: ["app": .answering()],
+            routes: ["{files: \(directory.path)\(keys)}"],
+            pools: ["app": .responding()],
             listener: listener
-        ) { try await body($0, folder) }
+        ) { try await body($0, directory) }
     }
 
     @Test("a large compressed file arrives intact, also from the cache")
     func compressed() async throws {
-        try await serve(", compression: true") { node, folder in
+        try await serve(", compression: true") { node, directory in
             let text = (0..<70_000).map { _ in String(UInt64.random(in: 0 ... .max), radix: 36) }.joined()
-            _ = try folder.write("random.txt", text)
+            _ = try directory.write("random.txt", text)
             // A gzip stream ends with the uncompressed length.
             let end = withUnsafeBytes(of: UInt32(text.utf8.count).littleEndian) { Array($0) }
             let client = try Client(node.endpoint, receiveBuffer: 4_096)
@@ -72,8 +72,8 @@ struct FileRouteTests {
         try await serve { node, _ in
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 8_000_000])
             try client.grantAll()
-            let answer = try client.exchange(RawHTTP2Peer.request("GET", "/long.txt"))
-            #expect(answer.text == Self.long)
+            let response = try client.exchange(RawHTTP2Peer.request("GET", "/long.txt"))
+            #expect(response.text == Self.long)
         }
     }
 
@@ -81,40 +81,40 @@ struct FileRouteTests {
     func missing() async throws {
         try await serve { node, _ in
             let client = try node.client()
-            let answer = try client.get("/none")
-            #expect(answer.status == 404)
-            #expect(answer.text == "404 Not Found\n")
+            let response = try client.get("/none")
+            #expect(response.status == 404)
+            #expect(response.text == "404 Not Found\n")
             #expect(try client.exchange(Request.with("POST", "/", body: "x")).status == 405)
         }
-        try await serve(", pool: app") { node, folder in
+        try await serve(", pool: app") { node, directory in
             let client = try node.client()
             #expect(try client.get("/none").text == "ok")
             #expect(try client.exchange(Request.with("POST", "/", body: "x")).text == "ok")
             #expect(try client.get("/").text == "home")
-            _ = try folder.write("none", "now")
+            _ = try directory.write("none", "now")
             #expect(try client.get("/none").text == "now")
         }
     }
 
     @Test("a file truncated during transfer closes the connection, so it does not look complete")
     func shorter() async throws {
-        try await serve { node, folder in
+        try await serve { node, directory in
             let client = try Client(node.endpoint, receiveBuffer: 4_096)
             try client.send(Request.get("/long.txt"))
             _ = try node.client().get("/")
-            truncate("\(folder.path)/long.txt", 10)
+            truncate("\(directory.path)/long.txt", 10)
             #expect(throws: (any Error).self) { try client.response() }
         }
     }
 
     @Test("the file path may contain request variables")
     func writtenPath() async throws {
-        let folder = try PrivateDirectory()
-        defer { folder.remove() }
-        _ = try folder.write("site.css", "style")
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        _ = try directory.write("site.css", "style")
         let match = #"{path_regex: "/(.*)[.][0-9]+[.]css"}"#
-        let route = #"{match: \#(match), rewrite: {path: "/${1}.css"}, files: \#(folder.path)}"#
-        try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .answering()]) { node in
+        let route = #"{match: \#(match), rewrite: {path: "/${1}.css"}, files: \#(directory.path)}"#
+        try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .responding()]) { node in
             let client = try node.client()
             #expect(try client.get("/site.1234.css").text == "style")
             #expect(try client.get("/other.1234.css").status == 404)
@@ -122,14 +122,14 @@ struct FileRouteTests {
     }
 
     @Test("a templated file path works together with a response for missing files")
-    func writtenPathBesideAnswer() async throws {
-        let folder = try PrivateDirectory()
-        defer { folder.remove() }
-        _ = try folder.write("site.css", "style")
+    func writtenPathBesideResponse() async throws {
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        _ = try directory.write("site.css", "style")
         let match = #"{path_regex: "/(.*)[.][0-9]+[.]css"}"#
-        let answer = "respond: {status: 410}"
-        let route = #"{match: \#(match), rewrite: {path: "/${1}.css"}, files: \#(folder.path), \#(answer)}"#
-        try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .answering()]) { node in
+        let response = "respond: {status: 410}"
+        let route = #"{match: \#(match), rewrite: {path: "/${1}.css"}, files: \#(directory.path), \#(response)}"#
+        try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .responding()]) { node in
             let client = try node.client()
             #expect(try client.get("/site.1234.css").text == "style")
             #expect(try client.get("/other.1234.css").status == 410)
@@ -138,11 +138,11 @@ struct FileRouteTests {
 
     @Test("a directory behind a rewritten prefix gets a trailing slash")
     func otherPrefix() async throws {
-        let folder = try PrivateDirectory()
-        defer { folder.remove() }
-        _ = try folder.write("index.html", "photos")
-        let route = "{match: {path_prefix: /media}, rewrite: {path_prefix: /}, files: \(folder.path)}"
-        try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .answering()]) { node in
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        _ = try directory.write("index.html", "photos")
+        let route = "{match: {path_prefix: /media}, rewrite: {path_prefix: /}, files: \(directory.path)}"
+        try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .responding()]) { node in
             let client = try node.client()
             #expect(try client.get("/media")["location"] == "/media/")
             #expect(try client.get("/media/").text == "photos")

@@ -9,7 +9,7 @@ struct MapTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let path = try directory.write("hosts", "shop.example shop\n*.blog.example blog\n")
-        let backends = [try Backend.answering(), try Backend.answering()]
+        let backends = [try Backend.responding(), try Backend.responding()]
         try await serve(
             yaml: """
                 maps:

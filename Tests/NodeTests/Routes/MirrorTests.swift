@@ -11,7 +11,7 @@ struct MirrorTests {
         pool: String = "",
         _ body: (RunningNode, _ main: Backend) async throws -> Result
     ) async throws -> Result {
-        let main = try main ?? Backend.answering(RawResponse.ok("main"))
+        let main = try main ?? Backend.responding(RawResponse.ok("main"))
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", routes: [{mirror: \(mirror), pool: main}]}
@@ -29,7 +29,7 @@ struct MirrorTests {
 
     @Test("the mirror gets the same request and body over pooled connections")
     func copies() async throws {
-        let shadow = try Backend.answering(RawResponse.status("500 No", "shadow"))
+        let shadow = try Backend.responding(RawResponse.status("500 No", "shadow"))
         try await serveMirror(to: shadow) { node, main in
             let client = try node.client()
             let chunked = "Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX-T: 1\r\n\r\n"
@@ -44,8 +44,8 @@ struct MirrorTests {
             }
             for (copy, request) in zip(shadow.requests, main.requests) {
                 #expect(copy.startLine == request.startLine && copy.body == request.body)
-                #expect(copy.fields.map(\.name) == request.fields.map(\.name))
-                #expect(copy.fields.map(\.value) == request.fields.map(\.value))
+                #expect(copy.headers.map(\.name) == request.headers.map(\.name))
+                #expect(copy.headers.map(\.value) == request.headers.map(\.value))
                 #expect(copy.trailers.map(\.value) == request.trailers.map(\.value))
             }
             try await node.until("apus_requests_total{pool=\"shadow\",code=\"500\"}", is: 5)
@@ -56,7 +56,7 @@ struct MirrorTests {
 
     @Test("a mirror connection with connection-based authentication is not reused")
     func connectionLogin() async throws {
-        let shadow = try Backend.answering()
+        let shadow = try Backend.responding()
         try await serveMirror(to: shadow) { node, _ in
             let client = try node.client()
             for count in 1...2 {
@@ -108,7 +108,7 @@ struct MirrorTests {
         let main = try Backend { connection in
             while let request = try connection.request() { try connection.send(RawResponse.ok("\(request.body.count)")) }
         }
-        let shadow = try Backend.answering()
+        let shadow = try Backend.responding()
         try await serveMirror("{pool: shadow, body_size: 4B}", to: shadow, main: main) { node, _ in
             let client = try node.client()
             #expect(try client.exchange(Request.with("POST", body: "12345")).text == "5")
@@ -123,7 +123,7 @@ struct MirrorTests {
 
     @Test("a percentage of requests is mirrored")
     func share() async throws {
-        let shadow = try Backend.answering()
+        let shadow = try Backend.responding()
         try await serveMirror("{pool: shadow, percent: 20}", to: shadow) { node, _ in
             let client = try node.client()
             for _ in 0..<500 { #expect(try client.get().status == 200) }
@@ -155,8 +155,8 @@ struct MirrorTests {
         let shadow = try Backend { connection in
             while try connection.request() != nil {
                 let chunks = String(repeating: "10;e=1\r\n0123456789abcdef\r\n", count: 40)
-                let answer = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\(chunks)0\r\nX: 1\r\n\r\n"
-                for byte in answer.utf8 { try connection.send([byte]) }
+                let response = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\(chunks)0\r\nX: 1\r\n\r\n"
+                for byte in response.utf8 { try connection.send([byte]) }
             }
         }
         try await serveMirror(to: shadow) { node, _ in

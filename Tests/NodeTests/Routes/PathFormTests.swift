@@ -15,7 +15,7 @@ struct PathFormTests {
         ]
     )
     func denied(path: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: [Self.denied, "{pool: main}"], pools: ["main": backend]) {
             (node: RunningNode) async throws in
             #expect(try node.exchange("GET \(path) HTTP/1.1\r\nHost: a\r\n\r\n").status == 403)
@@ -28,7 +28,7 @@ struct PathFormTests {
         arguments: ["/x%2f..%2fadmin", "/x/..;a/admin", "/x/..\\admin", "/x/../%2fadmin"]
     )
     func hiddenDotSegments(path: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: [Self.denied, "{pool: main}"], pools: ["main": backend]) {
             (node: RunningNode) async throws in
             let request = "GET \(path) HTTP/1.1\r\nHost: a\r\n\r\n"
@@ -40,8 +40,8 @@ struct PathFormTests {
 
     @Test("unambiguous dot segments are resolved for both routing and the backend")
     func dotSegments() async throws {
-        let flat = try Backend.answering()
-        let other = try Backend.answering()
+        let flat = try Backend.responding()
+        let other = try Backend.responding()
         let routes = ["{match: {path_prefix: /debian}, pool: flat}", "{pool: other}"]
         try await serve(routes: routes, pools: ["flat": flat, "other": other]) { (node: RunningNode) async throws in
             for target in ["/debian/./Packages", "/x/../debian/a?b=/../c", "/debian/../x/%2e/", "/./"] {
@@ -57,7 +57,7 @@ struct PathFormTests {
 
     @Test("paths are forwarded unchanged if no route matches on paths")
     func withoutPaths() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let targets = ["/debian/./Packages", "/x/../a", "//a/..;b", "/x%2f..%2fa"]
         try await serve(routes: ["{match: {methods: PUT}, respond: {}}", "{pool: main}"], pools: ["main": backend]) {
             (node: RunningNode) async throws in
@@ -70,7 +70,7 @@ struct PathFormTests {
 
     @Test("dot segments cannot escape a rewritten prefix")
     func rewritten() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(
             routes: ["{match: {path_prefix: /}, rewrite: {path_prefix: /public}, pool: main}"],
             pools: ["main": backend]
@@ -84,7 +84,7 @@ struct PathFormTests {
 
     @Test("a path regex treats a line break like any other byte")
     func lineEnd() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = ["{match: {path_regex: \"/admin/.*\"}, respond: {status: 403}}", "{pool: main}"]
         try await serve(routes: routes, pools: ["main": backend]) { (node: RunningNode) async throws in
             #expect(try node.exchange("GET /admin/5%0a HTTP/1.1\r\nHost: a\r\n\r\n").status == 403)
@@ -93,7 +93,7 @@ struct PathFormTests {
 
     @Test("leading slashes are preserved", arguments: ["//", "///", "/\\"])
     func doubleSlash(beginning: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: [Self.denied, "{pool: main}"], pools: ["main": backend]) {
             (node: RunningNode) async throws in
             for target in ["\(beginning)google.com/a?b", "http://a\(beginning)x", beginning] {
@@ -108,7 +108,7 @@ struct PathFormTests {
         arguments: ["//", "///", "/\\"]
     )
     func host(beginning: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let rewrite = "{match: {path_prefix: /api}, rewrite: {path_prefix: /}, pool: main}"
         try await serve(routes: [Self.denied, rewrite, "{pool: main}"], pools: ["main": backend]) {
             (node: RunningNode) async throws in
@@ -121,7 +121,7 @@ struct PathFormTests {
 
     @Test("characters that clients do not escape pass, and match like escaped ones")
     func unescaped() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = [
             "{match: {path_prefix: /%C3%BC}, pool: main}", "{match: {path: /old}, redirect: {path: /new}}",
             "{match: {path_prefix: /to}, redirect: {host: b.example}}",
@@ -137,7 +137,7 @@ struct PathFormTests {
 
     @Test("the backend gets the path as the client wrote it")
     func asWritten() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: [Self.denied, "{pool: main}"], pools: ["main": backend]) {
             (node: RunningNode) async throws in
             for path in ["/a%2Fb//c", "/%61%zz;d", "/.well-known/x"] {

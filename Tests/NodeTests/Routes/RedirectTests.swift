@@ -5,12 +5,12 @@ import Testing
 @Suite("Redirects and fixed responses over the wire")
 struct RedirectTests {
     private func location(_ redirect: String, _ request: String, match: String = "{}") async throws -> (Int, String?) {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let routes = ["{match: \(match), redirect: \(redirect)}"]
         return try await serve(routes: routes, pools: ["main": backend]) { node in
-            let answer = try node.exchange(request)
+            let response = try node.exchange(request)
             #expect(backend.requests.isEmpty)
-            return (answer.status, answer["location"])
+            return (response.status, response["location"])
         }
     }
 
@@ -76,14 +76,14 @@ struct RedirectTests {
     }
 
     @Test("a fixed response has its status, headers and body, omits the body for HEAD, and keeps the connection")
-    func fixedAnswer() async throws {
+    func fixedResponse() async throws {
         let routes = [
             "{match: {path: /robots.txt}, respond: {body: \"User-agent: *\\n\", headers: {x-a: [\"1\", \"2\"]}}}",
             "{match: {path: /json}, respond: {status: 403, body: \"{}\", headers: {content-type: application/json}}}",
             "{match: {path: /none}, respond: {status: 204}}", "{match: {path: /odd}, respond: {status: 299}}",
             "{pool: main}",
         ]
-        try await serve(routes: routes, pools: ["main": try .answering()]) { node in
+        try await serve(routes: routes, pools: ["main": try .responding()]) { node in
             let client = try node.client()
             for _ in 0..<2 {
                 let robots = try client.get("/robots.txt")
@@ -105,7 +105,7 @@ struct RedirectTests {
     @Test("a received request body is discarded, and a pending one closes the connection")
     func bodies() async throws {
         let routes = ["{match: {path: /moved}, redirect: {scheme: https}}", "{pool: main}"]
-        try await serve(routes: routes, pools: ["main": try .answering()]) { node in
+        try await serve(routes: routes, pools: ["main": try .responding()]) { node in
             let client = try node.client()
             try client.send(Request.with("POST", "/moved", body: "abc") + Request.get("/"))
             let moved = try client.response()
@@ -130,8 +130,8 @@ struct RedirectTests {
         try await serve(yaml: yaml) { node in
             let client = try node.client()
             for _ in 0..<3 {
-                let answer = try client.exchange("GET / HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n")
-                #expect(answer["connection"] == "keep-alive")
+                let response = try client.exchange("GET / HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n")
+                #expect(response["connection"] == "keep-alive")
             }
             try await node.until("apus_listener_answers_total{listener=\"web\",code=\"308\"}", is: 3)
         }

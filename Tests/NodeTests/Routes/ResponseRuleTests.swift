@@ -9,9 +9,9 @@ struct ResponseRuleTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 let parts = request.target.split(separator: "/").map(String.init)
-                let fields =
+                let headers =
                     "Content-Type: \(parts[1])/x\r\nCache-Control: private\r\nLocation: http://old/a\r\nServer: s"
-                try connection.send(RawResponse.status("\(parts[0]) X", request.method == "HEAD" ? "" : "body", fields))
+                try connection.send(RawResponse.status("\(parts[0]) X", request.method == "HEAD" ? "" : "body", headers))
             }
         }
         let listener = """
@@ -40,8 +40,8 @@ struct ResponseRuleTests {
             let text = try client.get("/200/text")
             #expect(text["expires"] == "Thu, 01 Jan 1970 00:00:01 GMT" && text["cache-control"] == "no-cache")
             for own in ["/none", "/without"] {
-                let answer = try client.get(own)
-                #expect(answer.status == 404 && answer.values("cache-control") == ["no-store"], "\(own)")
+                let response = try client.get(own)
+                #expect(response.status == 404 && response.values("cache-control") == ["no-store"], "\(own)")
             }
         }
     }

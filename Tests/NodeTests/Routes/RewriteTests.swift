@@ -6,7 +6,7 @@ import Testing
 struct RewriteTests {
     /// Sends requests through one route and returns what the backend received.
     private func seen(_ route: String, _ requests: [String]) async throws -> [Message] {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         return try await serve(routes: [route, "{pool: main}"], pools: ["main": backend]) { node in
             let client = try node.client()
             for request in requests { #expect(try client.exchange(request).status == 200) }
@@ -38,7 +38,7 @@ struct RewriteTests {
     @Test("a full path rewrite keeps the query and ignores OPTIONS *")
     func wholePath() async throws {
         let route = "{match: {}, rewrite: {path: /index.html}, pool: main}"
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: [route], pools: ["main": backend]) { node in
             _ = try node.exchange(Request.get("/a/b?q=1"))
             _ = try node.exchange("OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -99,8 +99,8 @@ struct RewriteTests {
     func responseHeaders() async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                let fields = "Server: b\r\nX-Powered-By: c\r\nSet-Cookie: a=1\r\nSet-Cookie: b=2\r\nX-Set: old"
-                try connection.send("HTTP/1.1 103 Early Hints\r\nX-Powered-By: c\r\n\r\n" + RawResponse.ok("ok", fields))
+                let headers = "Server: b\r\nX-Powered-By: c\r\nSet-Cookie: a=1\r\nSet-Cookie: b=2\r\nX-Set: old"
+                try connection.send("HTTP/1.1 103 Early Hints\r\nX-Powered-By: c\r\n\r\n" + RawResponse.ok("ok", headers))
             }
         }
         let gone = try Backend.refusing()
@@ -117,9 +117,9 @@ struct RewriteTests {
             let client = try node.client()
             try client.send(Request.get("/"))
             #expect(try client.response()["x-powered-by"] == "c")
-            let answer = try client.response()
-            #expect(answer.text == "ok" && answer["server"] == nil && answer["x-powered-by"] == nil)
-            #expect(answer.values("set-cookie") == ["a=1", "b=2", "c=3"] && answer.values("x-set") == ["new"])
+            let response = try client.response()
+            #expect(response.text == "ok" && response["server"] == nil && response["x-powered-by"] == nil)
+            #expect(response.values("set-cookie") == ["a=1", "b=2", "c=3"] && response.values("x-set") == ["new"])
             for (path, status) in [("/gone", 502), ("/fixed", 200), ("/moved", 301)] {
                 let own = try client.get(path)
                 #expect(own.status == status && own.values("x-set") == ["new"], "\(path)")
@@ -136,7 +136,7 @@ struct RewriteTests {
             "{match: {path: /a}, request_headers: {set: {x: a}}, response_headers: {set: {y: b}}, pool: main}",
             "{pool: main}",
         ]
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: routes, pools: ["main": backend]) { node in
             let client = try node.client()
             for _ in 0..<3 {

@@ -39,10 +39,10 @@ struct RouteLimitTests {
     @Test("a route's body timeout overrides the listener's")
     func bodyTimeout() async throws {
         let routes = ["{timeouts: {body: 50ms}, pool: main}"]
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: routes, pools: ["main": backend], listener: "timeouts: {body: 1h}") { node in
-            let answer = try node.exchange("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nabc")
-            #expect(answer.status == 408)
+            let response = try node.exchange("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nabc")
+            #expect(response.status == 408)
         }
     }
 
@@ -53,7 +53,7 @@ struct RouteLimitTests {
             "{match: {path: /large}, limits: {body_size: 10B}, pool: main}",
             "{match: {path: /any}, limits: {body_size: unlimited}, pool: main}", "{pool: main}",
         ]
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(routes: routes, pools: ["main": backend], listener: "limits: {body_size: 5B}") { node in
             func status(_ path: String, _ count: Int) throws -> Int {
                 let body = String(repeating: "x", count: count)

@@ -11,20 +11,20 @@ struct TemplateTests {
         _ requests: [String],
         listener: String = ""
     ) async throws -> (answers: [Message], requests: [Message]) {
-        let backend = try Backend.answering()
-        let answers = try await serve(routes: [route], pools: ["main": backend], listener: listener) {
+        let backend = try Backend.responding()
+        let responses = try await serve(routes: [route], pools: ["main": backend], listener: listener) {
             (node: RunningNode) async throws in
             try requests.map { try node.exchange($0) }
         }
-        return (answers, backend.requests)
+        return (responses, backend.requests)
     }
 
-    private func get(_ target: String, _ fields: String = "", host: String = "a.example:81") -> String {
-        "GET \(target) HTTP/1.1\r\nHost: \(host)\r\n\(fields.isEmpty ? "" : fields + "\r\n")\r\n"
+    private func get(_ target: String, _ headers: String = "", host: String = "a.example:81") -> String {
+        "GET \(target) HTTP/1.1\r\nHost: \(host)\r\n\(headers.isEmpty ? "" : headers + "\r\n")\r\n"
     }
 
     @Test("variables expand in request and response headers")
-    func fields() async throws {
+    func headers() async throws {
         let names = [
             "client_ip", "scheme", "host", "port", "path", "query", "header:x-a", "cookie:c", "query:q", "header:none",
             "certificate_subject", "unknown",
@@ -33,10 +33,10 @@ struct TemplateTests {
         let route =
             "{request_headers: {set: {x-all: \"\(text)\"}}, response_headers: {add: {x-all: \"\(text)\"}}, pool: main}"
         let request = get("/a%20b?q=1%202&q=3", "X-A: one\r\nCookie: c=two")
-        let (answers, requests) = try await exchange(route, [request])
+        let (responses, requests) = try await exchange(route, [request])
         let expected = "127.0.0.1 http a.example 81 /a%20b q=1%202&q=3 one two 1 2 - - ${unknown|-}"
         #expect(requests[0].values("x-all") == [expected])
-        #expect(answers[0].values("x-all") == [expected])
+        #expect(responses[0].values("x-all") == [expected])
     }
 
     @Test("client variables use the values from a trusted proxy")
@@ -66,8 +66,8 @@ struct TemplateTests {
         let route =
             "{match: {path_regex: \"/shop/([a-z]+)(/.*)?\"}, rewrite: {path: \"/${1}${2}\", host: \"${1}.internal\"}, pool: main}"
         let targets = ["/shop/a/b%20c%3Fd?q", "/shop/a", "/shop/a//b", "/shop/a/%C3%BC+%25"]
-        let (answers, requests) = try await exchange(route, targets.map { get($0) })
-        #expect(answers.map(\.status) == [200, 200, 200, 200])
+        let (responses, requests) = try await exchange(route, targets.map { get($0) })
+        #expect(responses.map(\.status) == [200, 200, 200, 200])
         #expect(requests.map(\.target) == ["/a/b%20c%3Fd?q", "/a", "/a//b", "/a/%C3%BC+%25"])
         #expect(requests.allSatisfy { $0["host"] == "a.internal" && $0["x-forwarded-host"] == "a.example:81" })
     }
@@ -89,7 +89,7 @@ struct TemplateTests {
             #"{match: {path_prefix: /all}, redirect: {path: "/new${path}"}}"#,
             #"{match: {maps: {moved: {present: true}}}, respond: {status: 301, headers: {location: "${map:moved}"}}}"#,
         ]
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let maps = #"maps: {moved: {key: "${path}", regex: {"^/map/(.*)": "/new/${1}"}}}"#
         try await serve(routes: routes, pools: ["main": backend], rest: maps) { (node: RunningNode) async throws in
             for start in ["git", "take"] { #expect(try node.exchange(get("/\(start)/\(path)")).status == 200) }
@@ -123,8 +123,8 @@ struct TemplateTests {
         let match = #"match: {path_regex: "/(.*)"}"#
         let (_, requests) = try await exchange("{\(match), rewrite: {query: \(query)}, pool: main}", [get(target)])
         #expect(requests.map(\.target) == [expected])
-        let (answers, _) = try await exchange("{\(match), redirect: {query: \(query)}}", [get(target)])
-        #expect(answers[0]["location"] == "http://a.example:81\(expected)")
+        let (responses, _) = try await exchange("{\(match), redirect: {query: \(query)}}", [get(target)])
+        #expect(responses[0]["location"] == "http://a.example:81\(expected)")
     }
 
     @Test(
@@ -141,21 +141,21 @@ struct TemplateTests {
     )
     func redirect(path: String, target: String, expected: String) async throws {
         let route = "{redirect: {path: \"\(path)\", strip_query: true}}"
-        let (answers, _) = try await exchange(route, [get(target)])
-        #expect(answers[0].status == 301 && answers[0]["location"] == "http://a.example:81\(expected)")
+        let (responses, _) = try await exchange(route, [get(target)])
+        #expect(responses[0].status == 301 && responses[0]["location"] == "http://a.example:81\(expected)")
     }
 
     @Test("variables in URI headers are sanitized as in redirects")
     func location() async throws {
         let route = "{respond: {status: 302, headers: {location: \"${query:to}\"}}}"
         let targets = ["//evil", "https://evil/a", "%2F%5Cevil", "/a%0D%0ASet-Cookie:%20b=1", "/ok"]
-        let (answers, _) = try await exchange(route, targets.map { get("/?to=\($0)") })
+        let (responses, _) = try await exchange(route, targets.map { get("/?to=\($0)") })
         #expect(
-            answers.map { $0["location"] } == [
+            responses.map { $0["location"] } == [
                 "/evil", "https%3A/evil/a", "/%5Cevil", "/a%0D%0ASet-Cookie%3A%20b%3D1", "/ok",
             ]
         )
-        #expect(answers.allSatisfy { $0["set-cookie"] == nil })
+        #expect(responses.allSatisfy { $0["set-cookie"] == nil })
     }
 
     @Test(
@@ -167,11 +167,11 @@ struct TemplateTests {
     func refused(rewrite: String) async throws {
         let route = "{\(rewrite), response_headers: {set: {x-b: \"${host}\"}}, pool: main}"
         let bad = ["a b/", "../admin", "..%2fadmin"].map { get("/", "X-A: \($0)") }
-        let (answers, requests) = try await exchange(route, bad + [get("/", "X-A: ok")])
-        #expect(answers.allSatisfy { $0["x-b"] == "a.example" })
+        let (responses, requests) = try await exchange(route, bad + [get("/", "X-A: ok")])
+        #expect(responses.allSatisfy { $0["x-b"] == "a.example" })
         // Spaces and slashes are allowed in a path when escaped.
         let isPath = rewrite.contains("path")
-        #expect(answers.map(\.status) == [isPath ? 200 : 400, 400, isPath ? 200 : 400, 200])
+        #expect(responses.map(\.status) == [isPath ? 200 : 400, 400, isPath ? 200 : 400, 200])
         #expect(requests.last.map { isPath ? $0.target : $0["host"] ?? "" } == (isPath ? "/public/ok" : "ok.internal"))
     }
 
@@ -185,17 +185,17 @@ struct TemplateTests {
     )
     func pages(type: String, expected: String) async throws {
         let route = "{respond: {body: \"<b>${header:x-a}</b>\", headers: {content-type: \"\(type)\"}}}"
-        let (answers, _) = try await exchange(route, [get("/", "X-A: <i>\"'&")])
-        #expect(answers[0].text == expected)
-        #expect(answers[0]["content-length"] == "\(expected.utf8.count)")
+        let (responses, _) = try await exchange(route, [get("/", "X-A: <i>\"'&")])
+        #expect(responses[0].text == expected)
+        #expect(responses[0]["content-length"] == "\(expected.utf8.count)")
     }
 
     @Test("variables cannot inject header lines")
     func lines() async throws {
         let route =
             "{request_headers: {set: {x-q: \"${query:q}\"}}, response_headers: {set: {x-q: \"${query:q}\"}}, pool: main}"
-        let (answers, requests) = try await exchange(route, [get("/?q=a%0D%0AX-Evil:%20b%00c")])
+        let (responses, requests) = try await exchange(route, [get("/?q=a%0D%0AX-Evil:%20b%00c")])
         #expect(requests[0]["x-q"] == "a  X-Evil: b c" && requests[0]["x-evil"] == nil)
-        #expect(answers[0]["x-q"] == "a  X-Evil: b c" && answers[0]["x-evil"] == nil)
+        #expect(responses[0]["x-q"] == "a  X-Evil: b c" && responses[0]["x-evil"] == nil)
     }
 }

@@ -30,9 +30,9 @@ struct AppCookieTests {
                 #expect(cookie.hasPrefix("SID=apus1.") && cookie.hasSuffix("~\(name)-1"))
                 #expect(login.values("set-cookie").first == "theme=dark")
                 for _ in 0..<4 {
-                    let answer = try node.client().get("/", "Cookie: theme=dark; \(cookie)")
-                    #expect(answer.text == "\(name) theme=dark; SID=\(name)-1")
-                    #expect(answer["set-cookie"] == nil)
+                    let response = try node.client().get("/", "Cookie: theme=dark; \(cookie)")
+                    #expect(response.text == "\(name) theme=dark; SID=\(name)-1")
+                    #expect(response["set-cookie"] == nil)
                 }
             }
             #expect(try await node.sessions("kept") == 12)

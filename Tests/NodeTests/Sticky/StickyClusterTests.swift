@@ -18,8 +18,8 @@ struct StickyClusterTests {
             for _ in 0..<4 {
                 let first = try one.get()
                 for node in [two, one, two] {
-                    let answer = try node.client().get("/", "Cookie: \(first.cookie() ?? "")")
-                    #expect(answer.text == first.text && answer.cookie() == nil)
+                    let response = try node.client().get("/", "Cookie: \(first.cookie() ?? "")")
+                    #expect(response.text == first.text && response.cookie() == nil)
                 }
             }
             #expect(try await two.sessions("kept") == 8)

@@ -30,12 +30,12 @@ struct StickyCookieTests {
         // Use names that cannot appear in a signature by chance.
         let yaml = sticky.yaml("{cookie: {name: id, ttl: 1h}}").replacing("name: b", with: "name: backend-")
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
-            let answer = try node.get()
-            let line = try #require(answer["set-cookie"])
+            let response = try node.get()
+            let line = try #require(response["set-cookie"])
             #expect(line.hasPrefix("id=") && line.hasSuffix("; Path=/; Max-Age=3600; HttpOnly; SameSite=Lax"))
-            #expect(answer["cache-control"] == "private")
+            #expect(response["cache-control"] == "private")
             #expect(!line.contains("127.0.0.1") && !line.contains("backend"))
-            let cookie = try #require(answer.cookie("id"))
+            let cookie = try #require(response.cookie("id"))
             _ = try node.client().get("/", "Cookie: \(cookie)\r\nCookie: x=1; \(cookie); id=forged; y=2")
             let requests = sticky.backends.flatMap(\.requests)
             #expect(requests.contains { $0.values("cookie") == ["x=1; y=2"] })
@@ -63,8 +63,8 @@ struct StickyCookieTests {
                 "id=" + String(repeating: "A", count: 43),
             ]
             for cookie in bad {
-                let answer = try node.client().get("/", "Cookie: \(cookie)")
-                #expect(answer.status == 200 && answer.cookie("id") != nil, "\(cookie)")
+                let response = try node.client().get("/", "Cookie: \(cookie)")
+                #expect(response.status == 200 && response.cookie("id") != nil, "\(cookie)")
             }
             #expect(try await node.sessions("invalid") == bad.count)
             #expect(try node.client().get("/", "Cookie: \(good)").cookie("id") == nil)
@@ -120,7 +120,7 @@ struct StickyCookieTests {
     @Test("a session moves only after another backend has responded")
     func retry() async throws {
         let isBroken = Monitor(false)
-        let good = try Backend.answering(RawResponse.ok("good"))
+        let good = try Backend.responding(RawResponse.ok("good"))
         let other = try Backend { connection in
             while try connection.request() != nil {
                 if isBroken.now { return connection.reset() }
@@ -137,8 +137,8 @@ struct StickyCookieTests {
         try await serve(yaml: yaml, stopping: [good, other]) { node in
             var cookie = ""
             while cookie.isEmpty {
-                let answer = try node.get()
-                if answer.text == "other" { cookie = try #require(answer.cookie()) }
+                let response = try node.get()
+                if response.text == "other" { cookie = try #require(response.cookie()) }
             }
             isBroken.update { $0 = true }
             // A POST is not retried, so the session stays.
@@ -160,15 +160,15 @@ struct StickyCookieTests {
     func full() async throws {
         let gate = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
-            if request.target == "/held" { try? gate.pass() }
+            if request.target == "/held" { try? gate.wait() }
             return RawResponse.ok(name)
         }
         let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 5"])
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             var cookie: String?
             while cookie == nil {
-                let answer = try node.get()
-                if answer.text == "b0" { cookie = answer.cookie() }
+                let response = try node.get()
+                if response.text == "b0" { cookie = response.cookie() }
             }
             let own = try #require(cookie)
             let held = try node.client()
@@ -192,8 +192,8 @@ struct StickyCookieTests {
         try await serve(yaml: sticky.yaml(key) + rest, stopping: sticky.backends) { node in
             var cookies: [String: String] = [:]
             while cookies.count < 3 {
-                let answer = try node.get()
-                cookies[answer.text] = answer.cookie()
+                let response = try node.get()
+                cookies[response.text] = response.cookie()
             }
             func without(_ number: Int, renaming: Int) -> String {
                 let entries = sticky.backends.enumerated().filter { $0.offset != number }.reversed().map {
@@ -221,15 +221,15 @@ struct StickyCookieTests {
     func reloadWhileWaiting() async throws {
         let gate = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
-            if request.target == "/held" { try? gate.pass() }
+            if request.target == "/held" { try? gate.wait() }
             return RawResponse.ok(name)
         }
         let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 1"])
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             var cookie: String?
             while cookie == nil {
-                let answer = try node.get()
-                if answer.text == "b0" { cookie = answer.cookie() }
+                let response = try node.get()
+                if response.text == "b0" { cookie = response.cookie() }
             }
             let own = "Cookie: \(try #require(cookie))"
             let held = [try node.client(), try node.client()]
@@ -249,8 +249,8 @@ struct StickyCookieTests {
                     with: reversed.joined(separator: ", ")
                 )
             )
-            let answer = try waiting.response()
-            #expect(answer.text == "b0" && answer.cookie() == nil)
+            let response = try waiting.response()
+            #expect(response.text == "b0" && response.cookie() == nil)
             gate.open()
             #expect(try held.map { try $0.response().text } == ["b0", "b1"])
         }
@@ -268,8 +268,8 @@ struct StickyCookieTests {
         #expect(key.split(separator: "\n").count == 2)
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             for _ in 0..<4 {
-                let answer = try node.client().get("/", "Cookie: \(first.cookie() ?? "")")
-                #expect(answer.text == first.text && answer.cookie() == nil)
+                let response = try node.client().get("/", "Cookie: \(first.cookie() ?? "")")
+                #expect(response.text == first.text && response.cookie() == nil)
             }
             #expect(try directory.text(of: "sticky.key") == key)
         }
@@ -288,18 +288,18 @@ struct StickyCookieTests {
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             let first = try node.get()
             _ = try directory.write("keys", new + old)
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             let second = try node.client().get("/", "Cookie: \(first.cookie() ?? "")")
             #expect(second.text == first.text)
             let renewed = try #require(second.cookie())
             _ = try directory.write("keys", new)
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             #expect(try node.client().get("/", "Cookie: \(renewed)").text == first.text)
             #expect(try node.client().get("/", "Cookie: \(first.cookie() ?? "")").cookie() != nil)
             #expect(try await node.sessions("invalid") == 1)
             // An invalid file changes nothing.
             _ = try directory.write("keys", "no key\n")
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             #expect(try node.client().get("/", "Cookie: \(renewed)").cookie() == nil)
         }
     }

@@ -8,13 +8,13 @@ struct StickyDrainTests {
     /// A cookie for `b0`.
     private func session(_ node: RunningNode) throws -> String {
         while true {
-            let answer = try node.get()
-            if answer.text == "b0", let cookie = answer.cookie() { return "Cookie: \(cookie)" }
+            let response = try node.get()
+            if response.text == "b0", let cookie = response.cookie() { return "Cookie: \(cookie)" }
         }
     }
 
     /// The backends that the admin API reports as keeping their sessions.
-    private func keepers(_ node: RunningNode) async throws -> [String] {
+    private func backendsKeepingSessions(_ node: RunningNode) async throws -> [String] {
         let records = try await node.admin("/v1/pools").text.split(separator: #""keeps_sessions":"#).dropFirst()
         return records.filter { $0.hasPrefix("true") }.compactMap { record in
             ["b0", "b1"].first { record.contains(#""name":"\#($0)""#) }
@@ -31,10 +31,10 @@ struct StickyDrainTests {
             #expect(try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#).status == 200)
             #expect(try await node.admin("/v1/pools").text.contains(#""state":"draining""#))
             // This is the state that `apus drain --wait` polls.
-            #expect(try await self.keepers(node) == ["b0"])
+            #expect(try await self.backendsKeepingSessions(node) == ["b0"])
             for _ in 0..<4 {
-                let answer = try node.client().get("/", cookie)
-                #expect(answer.text == "b0" && answer.cookie() == nil)
+                let response = try node.client().get("/", cookie)
+                #expect(response.text == "b0" && response.cookie() == nil)
                 #expect(try node.get().text == "b1")
             }
             // The one client counts once, though it came four times.
@@ -48,7 +48,7 @@ struct StickyDrainTests {
             #expect(moved.text == "b1" && moved.cookie() != nil)
             #expect(ContinuousClock.now - began >= .seconds(1.9))
             #expect(try await node.sessions("drained") == 1)
-            #expect(try await self.keepers(node) == [])
+            #expect(try await self.backendsKeepingSessions(node) == [])
             // The sessions were served over pooled connections.
             #expect(sticky.backends[0].record.now.connections == connections)
         }

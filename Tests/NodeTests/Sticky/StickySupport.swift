@@ -6,11 +6,11 @@ import ApusConfiguration
 struct StickyBackends: Sendable {
     let backends: [Backend]
 
-    init(_ count: Int, answer: @escaping @Sendable (String, Message) -> String = { name, _ in RawResponse.ok(name) }) throws
+    init(_ count: Int, response: @escaping @Sendable (String, Message) -> String = { name, _ in RawResponse.ok(name) }) throws
     {
         backends = try (0..<count).map { number in
             try Backend { connection in
-                while let request = try connection.request() { try connection.send(answer("b\(number)", request)) }
+                while let request = try connection.request() { try connection.send(response("b\(number)", request)) }
             }
         }
     }

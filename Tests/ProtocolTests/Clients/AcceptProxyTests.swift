@@ -13,7 +13,7 @@ struct AcceptProxyTests {
         _ listener: String = "",
         _ body: (RunningNode, Backend) async throws -> Void
     ) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", pool: main, accept_proxy: [127.0.0.2]\(listener)}
@@ -54,7 +54,7 @@ struct AcceptProxyTests {
 
     @Test("the PROXY header conveys the client's use of TLS and its host")
     func secure() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web:
@@ -174,7 +174,7 @@ struct AcceptProxyTests {
 
     @Test("ip_hash uses the client in the PROXY header")
     func hash() async throws {
-        let backends = try (0..<4).map { _ in try Backend.answering() }
+        let backends = try (0..<4).map { _ in try Backend.responding() }
         let list = backends.map { "\"\($0.address)\"" }.joined(separator: ", ")
         let yaml = """
             listeners:

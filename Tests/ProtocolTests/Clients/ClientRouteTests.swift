@@ -9,7 +9,7 @@ struct ClientRouteTests {
 
     @Test("HTTP requests are routed by the real client address")
     func requests() async throws {
-        let (inside, outside) = (try Backend.answering(), try Backend.answering())
+        let (inside, outside) = (try Backend.responding(), try Backend.responding())
         try await serve(
             routes: [Self.network, "{match: {client: {not: 127.0.0.3}}, pool: outside}"],
             pools: ["inside": inside, "outside": outside],
@@ -31,7 +31,7 @@ struct ClientRouteTests {
     @Test("TCP connections are routed by client address, without waiting for an unneeded SNI name")
     func streams() async throws {
         let (inside, outside, named) = (
-            try Backend.talking("inside"), try Backend.talking("outside"), try Backend.talking("named")
+            try Backend.lineEcho("inside"), try Backend.lineEcho("outside"), try Backend.lineEcho("named")
         )
         let yaml = """
             listeners:

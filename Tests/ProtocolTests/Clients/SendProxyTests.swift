@@ -67,7 +67,7 @@ struct SendProxyTests {
     func severalPools() async throws {
         let (one, two) = (Monitor(Seen()), Monitor(Seen()))
         let (first, second) = (try backend(one), try backend(two))
-        let plain = try Backend.answering()
+        let plain = try Backend.responding()
         let yaml = """
             listeners:
               web:

@@ -15,7 +15,7 @@ struct TrustedProxyTests {
 
     @Test("forwarding headers are honored only from a trusted address")
     func believed() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.2, 10.0.0.0/8]") { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
             _ = try proxy.get("/", Self.said)
@@ -45,7 +45,7 @@ struct TrustedProxyTests {
             (", trusted_fields: [X-Forwarded-Port, x-real-ip]", ["8443", nil, "203.0.113.9"]),
             (", trusted_fields: x-forwarded-prefix", ["80", "/shop", "127.0.0.1"]),
         ] {
-            let backend = try Backend.answering()
+            let backend = try Backend.responding()
             let yaml = """
                 listeners:
                   web: {address: "127.0.0.1:0", pool: main, trusted_proxies: 127.0.0.1\(trusted)}
@@ -61,7 +61,7 @@ struct TrustedProxyTests {
 
     @Test("redirects, cookies and backends use the forwarded scheme")
     func scheme() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web:
@@ -77,8 +77,8 @@ struct TrustedProxyTests {
                 "X-Forwarded-Proto: https", "Forwarded: for=203.0.113.9;proto=https;host=shop.example",
                 "Forwarded: for=203.0.113.9\r\nForwarded: for=203.0.113.9;host=shop.example;proto=https",
             ] {
-                let answer = try client.get("/", said)
-                #expect(answer.status == 200 && answer["set-cookie"]?.contains("Secure") == true, "\(said)")
+                let response = try client.get("/", said)
+                #expect(response.status == 200 && response["set-cookie"]?.contains("Secure") == true, "\(said)")
                 #expect(backend.requests.last?.values("x-forwarded-proto") == ["https"])
                 #expect(backend.requests.last?.values("x-forwarded-port") == ["443"])
                 let host = said.contains("shop") ? "shop.example" : "a.example"
@@ -91,7 +91,7 @@ struct TrustedProxyTests {
 
     @Test("no proxy is trusted by default")
     func nobody() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             _ = try node.client().get("/", Self.said)
             let request = try #require(backend.requests.last)
@@ -102,7 +102,7 @@ struct TrustedProxyTests {
 
     @Test("ip_hash uses the real client of each request")
     func hash() async throws {
-        let backends = try (0..<8).map { _ in try Backend.answering() }
+        let backends = try (0..<8).map { _ in try Backend.responding() }
         let list = backends.map { "\"\($0.address)\"" }.joined(separator: ", ")
         let yaml = """
             listeners:
@@ -129,7 +129,7 @@ struct TrustedProxyTests {
     func log() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", pool: main, trusted_proxies: 127.0.0.1}
@@ -143,7 +143,7 @@ struct TrustedProxyTests {
             _ = try client.get("/")
             _ = try client.get("/", "X-Forwarded-For: 2001:DB8:0::7")
             #expect(try client.exchange("no request\r\n\r\n").status == 400)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
             let clients = try directory.text(of: "access.log").split(separator: "\n").map { line in
                 String((line.firstRange(of: #""client":""#).map { line[$0.upperBound...] } ?? "").prefix { $0 != "\"" })
@@ -154,7 +154,7 @@ struct TrustedProxyTests {
 
     @Test("a reload changes the trusted proxies for new connections")
     func reload() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         func yaml(_ trusted: String) -> String {
             """
             listeners:
@@ -176,7 +176,7 @@ struct TrustedProxyTests {
     func unix() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "unix:\(directory.path)/web", pool: main, trusted_proxies: unix}

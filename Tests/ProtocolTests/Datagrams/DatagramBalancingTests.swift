@@ -9,7 +9,7 @@ struct DatagramBalancingTests {
     }
 
     @Test("a backend with a closed port is ejected without losing datagrams")
-    func refusal() async throws {
+    func rejection() async throws {
         let (backend, gone) = (try DatagramBackend.echoing("one"), try DatagramSocket.refusing())
         let yaml = """
             listeners:
@@ -30,7 +30,7 @@ struct DatagramBalancingTests {
     }
 
     @Test("a datagram is dropped after a few refusals, regardless of the pool's size")
-    func refusalByAll() async throws {
+    func rejectionByAll() async throws {
         let gone = try (0..<9).map { _ in try DatagramSocket.refusing() }
         let list = gone.map { "\"127.0.0.1:\($0.port)\"" }.joined(separator: ", ")
         let yaml = """
@@ -50,7 +50,7 @@ struct DatagramBalancingTests {
     }
 
     @Test("a session fails over when its backend's port closes, and stays on the new backend")
-    func refusalLater() async throws {
+    func rejectionLater() async throws {
         let two = try DatagramBackend.echoing("two")
         let first = try DatagramSocket()
         let yaml = """
@@ -170,12 +170,12 @@ struct DatagramBalancingTests {
             try await other.untilReady()
             var seen: Set<String> = []
             for host in 1..<40 {
-                let answers = try [node, other].map { try $0.datagramClient(from: "127.0.0.\(host)").exchange("q") }
-                #expect(answers[0] == answers[1])
-                seen.insert(answers[0])
+                let responses = try [node, other].map { try $0.datagramClient(from: "127.0.0.\(host)").exchange("q") }
+                #expect(responses[0] == responses[1])
+                seen.insert(responses[0])
             }
             #expect(seen.count == 3)
-            await other.beginEnd()
+            await other.beginShutdown()
             try other.untilEnded()
         }
     }

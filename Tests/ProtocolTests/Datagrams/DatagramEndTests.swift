@@ -19,13 +19,13 @@ struct DatagramEndTests {
                 configuration("\n" + datagramConfiguration([backend], address: address, listener: once))
             )
             try await sibling.untilReady()
-            await node.beginEnd()
+            await node.beginShutdown()
             for client in clients.dropFirst() { #expect(try client.exchange("a") == "one:a") }
             try backend.send("late", toPort: try #require(backend.requests.now.first?.port))
             #expect(try clients[0].receive() == "late")
             try node.untilEnded()
             for client in clients { #expect(try client.exchange("b") == "one:b") }
-            await sibling.beginEnd()
+            await sibling.beginShutdown()
             try sibling.untilEnded()
         }
     }
@@ -37,7 +37,7 @@ struct DatagramEndTests {
         try await serveDatagrams(backend, listener: "timeouts: {idle: 2s}", rest: rest) { node in
             let client = try node.datagramClient()
             _ = try client.exchange("a")
-            await node.beginEnd()
+            await node.beginShutdown()
             for _ in 0..<100 { #expect(try client.exchange("b") == "one:b") }
             #expect(Set(backend.requests.now.map(\.port)).count == 1)
             try node.untilEnded()
@@ -70,7 +70,7 @@ struct DatagramEndTests {
             let client = try node.datagramClient()
             _ = try client.exchange("abc")
             _ = try client.receive()
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
             return try directory.text(of: "access.log").split(separator: "\n")
                 .map { try JSONDecoder().decode(Line.self, from: Data($0.utf8)) }

@@ -78,8 +78,8 @@ struct SessionAffinityTests {
         let (one, two) = (try DatagramBackend.echoing("one"), try DatagramBackend.echoing("two"))
         try await serveDatagrams(one, two, listener: "sessions: {responses: 1}") { node in
             let client = try node.datagramClient()
-            let answers = try (0..<4).map { _ in try client.exchange("q") }
-            #expect(answers.sorted() == ["one:q", "one:q", "two:q", "two:q"])
+            let responses = try (0..<4).map { _ in try client.exchange("q") }
+            #expect(responses.sorted() == ["one:q", "one:q", "two:q", "two:q"])
             try await node.until(Self.ended("answered"), is: 4)
             #expect(try await node.metric(Self.open) == 0)
             #expect(try await node.metric("apus_in_flight") == 0)

@@ -31,10 +31,10 @@ struct BodyTests {
                 try client.send(
                     "3;name=value\r\nabc\r\n00A\r\n0123456789\r\n0;last\r\nX-T: trailer\r\nHost: evil\r\n\r\n"
                 )
-                let answer = try client.response()
-                #expect(answer.text == "abc0123456789")
-                #expect(answer.trailers.map(\.name) == ["X-Sum"])
-                #expect(answer.trailers.first?.value == "13")
+                let response = try client.response()
+                #expect(response.text == "abc0123456789")
+                #expect(response.trailers.map(\.name) == ["X-Sum"])
+                #expect(response.trailers.first?.value == "13")
             }
             let requests = backend.requests
             #expect(requests.allSatisfy { $0.text == "abc0123456789" && $0["content-length"] == nil })
@@ -81,7 +81,7 @@ struct BodyTests {
     func everySplitOfRequest(text: String) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering(RawResponse.ok("done"))
+        let backend = try Backend.responding(RawResponse.ok("done"))
         let yaml = """
             listeners:
               web: {address: "unix:\(directory.path)/web", pool: main}
@@ -130,12 +130,12 @@ struct BodyTests {
             var first: Message?
             for split in 1..<bytes.count {
                 try client.send(Request.get("/\(split)"))
-                var answer = try client.response()
-                if answer.status == 103 { answer = try client.response() }
-                #expect(answer.status == 200 && answer.text == "hello world", "split at \(split)")
-                let names = answer.fields.map(\.name) + answer.trailers.map(\.name)
-                let expected = first ?? answer
-                #expect(names == expected.fields.map(\.name) + expected.trailers.map(\.name), "split at \(split)")
+                var response = try client.response()
+                if response.status == 103 { response = try client.response() }
+                #expect(response.status == 200 && response.text == "hello world", "split at \(split)")
+                let names = response.headers.map(\.name) + response.trailers.map(\.name)
+                let expected = first ?? response
+                #expect(names == expected.headers.map(\.name) + expected.trailers.map(\.name), "split at \(split)")
                 first = expected
             }
             #expect(backend.record.now.connections == 1)

@@ -5,7 +5,7 @@ import Testing
 @Suite("Aborted exchanges")
 struct BrokenExchangeTests {
     @Test("an early response to an unfinished upload reaches the client")
-    func earlyAnswer() async throws {
+    func earlyResponse() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
             try connection.send(RawResponse.status("413 Content Too Large", "too much", "Connection: close"))
@@ -13,14 +13,14 @@ struct BrokenExchangeTests {
         try await serve(backend) { node in
             let client = try node.client()
             try client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\nsome")
-            let answer = try client.response()
-            #expect(answer.status == 413 && answer.text == "too much" && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.status == 413 && response.text == "too much" && response["connection"] == "close")
             #expect(try client.hasEnded())
         }
     }
 
     @Test("an early response is not lost while the client keeps sending")
-    func earlyAnswerWhileSending() async throws {
+    func earlyResponseWhileSending() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
             _ = try connection.stream.read(100_000)
@@ -35,13 +35,13 @@ struct BrokenExchangeTests {
                 try? client.send([UInt8](repeating: 120, count: 20_000_000))
                 client.finish()
             }
-            let answer = try client.response()
-            #expect(answer.status == 403 && answer.text == "no")
+            let response = try client.response()
+            #expect(response.status == 403 && response.text == "no")
         }
     }
 
     @Test("body bytes after an early response are not mistaken for the next request")
-    func bodyAfterAnswer() async throws {
+    func bodyAfterResponse() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
             try connection.send(RawResponse.ok("early"))
@@ -124,7 +124,7 @@ struct BrokenExchangeTests {
             _ = try connection.request()
             try connection.send(RawResponse.ok())
             if connection.index == 0 {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok("stolen"))
             }
             connection.waitForEnd()
@@ -141,7 +141,7 @@ struct BrokenExchangeTests {
 
     @Test("an idle client connection times out")
     func idleClient() async throws {
-        try await serve(.answering(), listener: "timeouts: {idle: 100ms}") { node in
+        try await serve(.responding(), listener: "timeouts: {idle: 100ms}") { node in
             let client = try node.client()
             #expect(try client.get().status == 200)
             #expect(try client.hasEnded())
@@ -150,7 +150,7 @@ struct BrokenExchangeTests {
 
     @Test("a silent client times out without a response")
     func silentClient() async throws {
-        try await serve(.answering(), listener: "timeouts: {head: 100ms}") { node in
+        try await serve(.responding(), listener: "timeouts: {head: 100ms}") { node in
             let client = try node.client()
             #expect(try client.hasEnded())
         }

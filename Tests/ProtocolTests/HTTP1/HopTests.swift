@@ -8,7 +8,7 @@ struct HopTests {
     @Test("Via is extended only if the listener configures a name")
     func via() async throws {
         for (listener, names) in [("", ["1.0 first"]), ("via: edge.example:80", ["1.0 first", "1.1 edge.example:80"])] {
-            let backend = try Backend.answering()
+            let backend = try Backend.responding()
             try await serve(backend, listener: listener) { node in
                 _ = try node.client().get("/", "Via: 1.0 first")
                 #expect(backend.requests.first?.values("via") == names)
@@ -27,8 +27,8 @@ struct HopTests {
             admin: {address: "127.0.0.1:0"}
             """
         try await serve(yaml: yaml) { (node: RunningNode) async throws in
-            let answer = try node.get()
-            #expect(answer.status == 502 && answer["proxy-status"] == "test-node; error=proxy_loop_detected")
+            let response = try node.get()
+            #expect(response.status == 502 && response["proxy-status"] == "test-node; error=proxy_loop_detected")
             #expect(
                 try await node.metric("apus_listener_errors_total{listener=\"web\",reason=\"proxy_loop_detected\"}")
                     == 1
@@ -40,7 +40,7 @@ struct HopTests {
     func sameNames() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         // Two nodes in a row that have one configuration but for their addresses.
         let inner = "unix:\(directory.path)/inner"
         let yaml = """
@@ -56,7 +56,7 @@ struct HopTests {
             #expect(try outer.get().status == 200)
             let marks = try #require(backend.requests.first).values("cdn-loop")
             #expect(marks.count == 2 && marks.allSatisfy { $0.hasSuffix(";listener=web;pool=main") })
-            await outer.beginEnd()
+            await outer.beginShutdown()
             try outer.untilEnded()
         }
     }
@@ -66,7 +66,7 @@ struct HopTests {
         arguments: ["OPTIONS", "TRACE"]
     )
     func maxForwards(method: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             func ask(_ method: String, _ value: String) throws -> Message {
@@ -101,11 +101,11 @@ struct HopTests {
 
     @Test("a 426 response keeps its Upgrade header", arguments: ["", "HTTP/1.0"])
     func upgradeRequired(version: String) async throws {
-        let answer = RawResponse.status("426 Upgrade Required", "", "Connection: upgrade\r\nUpgrade: websocket")
-        try await serve(.answering(answer)) { node in
-            let answer = try node.exchange(version.isEmpty ? Request.get() : "GET / \(version)\r\n\r\n")
-            #expect(answer.status == 426 && answer["upgrade"] == "websocket")
-            #expect(answer.values("connection").first == "Upgrade")
+        let response = RawResponse.status("426 Upgrade Required", "", "Connection: upgrade\r\nUpgrade: websocket")
+        try await serve(.responding(response)) { node in
+            let response = try node.exchange(version.isEmpty ? Request.get() : "GET / \(version)\r\n\r\n")
+            #expect(response.status == 426 && response["upgrade"] == "websocket")
+            #expect(response.values("connection").first == "Upgrade")
         }
     }
 
@@ -113,11 +113,11 @@ struct HopTests {
     func trailers() async throws {
         let trailers = "0\r\nX-Hop: 1\r\nX-Sum: 2\r\n\r\n"
         let head = "Transfer-Encoding: chunked\r\nConnection: X-Hop\r\n\r\n2\r\nok\r\n"
-        try await serve(.answering("HTTP/1.1 200 OK\r\n\(head)\(trailers)")) { node in
-            let answer = try node.exchange("POST / HTTP/1.1\r\nHost: a\r\n\(head)\(trailers)")
-            #expect(answer.trailers.map(\.name) == ["X-Sum"])
+        try await serve(.responding("HTTP/1.1 200 OK\r\n\(head)\(trailers)")) { node in
+            let response = try node.exchange("POST / HTTP/1.1\r\nHost: a\r\n\(head)\(trailers)")
+            #expect(response.trailers.map(\.name) == ["X-Sum"])
         }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             _ = try node.exchange("POST / HTTP/1.1\r\nHost: a\r\n\(head)\(trailers)")
             #expect(backend.requests.first?.trailers.map(\.name) == ["X-Sum"])
@@ -126,9 +126,9 @@ struct HopTests {
 
     @Test("an overlong target gets 414 in any HTTP version")
     func longTarget() async throws {
-        try await serve(.answering(), listener: "limits: {header_size: 4KiB}") { node in
-            let answer = try node.get("/\(String(repeating: "a", count: 5_000))")
-            #expect(answer.status == 414 && answer["connection"] == "close")
+        try await serve(.responding(), listener: "limits: {header_size: 4KiB}") { node in
+            let response = try node.get("/\(String(repeating: "a", count: 5_000))")
+            #expect(response.status == 414 && response["connection"] == "close")
             #expect(try node.client().get("/", "X: \(String(repeating: "a", count: 5_000))").status == 431)
             let frames = try RawHTTP2Peer(node.endpoint)
             #expect(
@@ -140,7 +140,7 @@ struct HopTests {
 
     @Test("empty lines after a body do not start a request", arguments: ["\r\n", "\r\n\r\n"])
     func emptyLines(lines: String) async throws {
-        try await serve(.answering(), listener: "timeouts: {head: 1s, idle: 1500ms}") { node in
+        try await serve(.responding(), listener: "timeouts: {head: 1s, idle: 1500ms}") { node in
             let client = try node.client()
             #expect(try client.exchange(Request.with("POST", body: "a") + lines).status == 200)
             #expect(try client.exchange(lines + Request.get() + lines).status == 200)

@@ -38,7 +38,7 @@ struct InterimResponseTests {
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send(Self.hints)
-            try gate.pass()
+            try gate.wait()
             try connection.send(RawResponse.ok())
         }
         try await serve(backend) { node in
@@ -99,8 +99,8 @@ struct InterimResponseTests {
         try await serve(backend) { node in
             let client = try node.client()
             try client.send("PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\r\n")
-            let answer = try client.response()
-            #expect(answer.status == 417 && answer.text == "no" && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.status == 417 && response.text == "no" && response["connection"] == "close")
             #expect(try client.hasEnded())
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
         }
@@ -108,10 +108,10 @@ struct InterimResponseTests {
 
     @Test("an HTTP/1.0 client's expectation is not passed on")
     func expectationOfHTTP10() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
-            let answer = try node.exchange("PUT / HTTP/1.0\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\nab")
-            #expect(answer.status == 200)
+            let response = try node.exchange("PUT / HTTP/1.0\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\nab")
+            #expect(response.status == 200)
             #expect(backend.requests.first?["expect"] == nil)
             #expect(backend.requests.first?.text == "ab")
         }

@@ -39,11 +39,11 @@ struct LenientResponseTests {
     ]
 
     @Test("an unambiguous response is forwarded in normalized form", arguments: all, [false, true])
-    func understood(_ loose: LenientCase, inPieces: Bool) async throws {
-        let end = loose.head.contains("\r\n") ? "\r\n\r\n" : "\n\n"
+    func understood(_ testCase: LenientCase, inPieces: Bool) async throws {
+        let end = testCase.head.contains("\r\n") ? "\r\n\r\n" : "\n\n"
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                let bytes = Array((loose.head + end + loose.body).utf8)
+                let bytes = Array((testCase.head + end + testCase.body).utf8)
                 // Send each part in a separate write.
                 for piece in inPieces ? bytes.map({ [$0] }) : [bytes] { try connection.send(piece) }
             }
@@ -51,12 +51,12 @@ struct LenientResponseTests {
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<2 {
-                let answer = try client.get()
-                #expect(answer.status == 200 && answer.text == "ok" && answer["x"] == "1")
-                #expect(answer.isChunked != (answer["content-length"] == "2") && answer["connection"] == nil)
-                #expect(answer.trailers.allSatisfy { $0.name == "X-Sum" && $0.value == "1" })
+                let response = try client.get()
+                #expect(response.status == 200 && response.text == "ok" && response["x"] == "1")
+                #expect(response.isChunked != (response["content-length"] == "2") && response["connection"] == nil)
+                #expect(response.trailers.allSatisfy { $0.name == "X-Sum" && $0.value == "1" })
             }
-            #expect(backend.record.now.connections == (loose.isKept ? 1 : 2))
+            #expect(backend.record.now.connections == (testCase.isKept ? 1 : 2))
         }
     }
 
@@ -65,16 +65,16 @@ struct LenientResponseTests {
         arguments: ["600 High", "999", "299 "]
     )
     func statuses(line: String) async throws {
-        try await serve(.answering(RawResponse.status(line, "ok"))) { node in
-            let answer = try node.get()
-            #expect(answer.status == Int(line.prefix(3)) && answer.text == "ok")
-            #expect(answer.startLine.hasPrefix("HTTP/1.1 \(line.prefix(3)) "))
+        try await serve(.responding(RawResponse.status(line, "ok"))) { node in
+            let response = try node.get()
+            #expect(response.status == Int(line.prefix(3)) && response.text == "ok")
+            #expect(response.startLine.hasPrefix("HTTP/1.1 \(line.prefix(3)) "))
         }
     }
 
     @Test("health checks parse responses leniently too")
     func checks() async throws {
-        let backend = try Backend.answering("HTTP/1.1 200 OK\nX : 1\nContent-Length: 0\n\n")
+        let backend = try Backend.responding("HTTP/1.1 200 OK\nX : 1\nContent-Length: 0\n\n")
         let admin = "admin: {address: \"127.0.0.1:0\"}"
         try await serve(backend, pool: "health_check: {interval: 20ms}", rest: admin) {
             (node: RunningNode) async throws in
@@ -94,15 +94,15 @@ struct LenientResponseTests {
             ),
         ]
     )
-    func causes(answer: String, rule: String) async throws {
+    func causes(response: String, rule: String) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let rest = "admin: {address: \"127.0.0.1:0\"}\nlog: {access: \"\(directory.path)/access.log\"}"
-        try await serve(.answering(answer), rest: rest) { (node: RunningNode) async throws in
+        try await serve(.responding(response), rest: rest) { (node: RunningNode) async throws in
             #expect(try node.get().status == 502)
             #expect(try await node.metric("apus_invalid_responses_total{pool=\"main\",rule=\"\(rule)\"}") == 1)
             #expect(try await node.metric("apus_errors_total{pool=\"main\",reason=\"invalid_response\"}") == 1)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         let line = try directory.text(of: "access.log")
@@ -121,7 +121,7 @@ struct LenientResponseTests {
     func fields(name: String, value: String, rule: String) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 try frames.begin(TestHeaderList([(":status", "200"), ("x-a", "b"), (name, value)]), stream: stream)
             }
@@ -129,7 +129,7 @@ struct LenientResponseTests {
         let log = "log: {access: \"\(directory.path)/access.log\"}"
         try await serve(backend, pool: "protocol: h2", rest: log) { (node: RunningNode) async throws in
             #expect(try node.get().status == 502)
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         let line = try directory.text(of: "access.log")

@@ -46,7 +46,7 @@ struct PipeliningTests {
     }
 
     @Test("local responses keep their order among proxied ones")
-    func ownAnswersInOrder() async throws {
+    func ownResponsesInOrder() async throws {
         let backend = try Self.echo()
         let yaml = """
             listeners:
@@ -61,14 +61,14 @@ struct PipeliningTests {
             let paths = (0..<60).map { $0 % 3 == 1 ? "/unknown" : "/known/\($0)" }
             try client.send(paths.map { Request.get($0) }.joined())
             for path in paths {
-                let answer = try client.response()
-                #expect(path == "/unknown" ? answer.status == 404 : answer.text == path)
+                let response = try client.response()
+                #expect(path == "/unknown" ? response.status == 404 : response.text == path)
             }
         }
     }
 
     @Test("many consecutive local responses do not overflow the stack")
-    func manyOwnAnswers() async throws {
+    func manyOwnResponses() async throws {
         let backend = try Self.echo()
         let yaml = """
             listeners:
@@ -105,8 +105,8 @@ struct PipeliningTests {
         try await serve(backend) { node in
             let client = try node.client()
             try client.send(Request.get("/1", "Connection: close") + Request.get("/2"))
-            let answer = try client.response()
-            #expect(answer.text == "/1" && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.text == "/1" && response["connection"] == "close")
             #expect(try client.hasEnded())
             #expect(backend.record.now.targets == ["/1"])
         }
@@ -117,7 +117,7 @@ struct PipeliningTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok(request.target))
             }
         }

@@ -7,16 +7,16 @@ struct RejectedRequestTests {
     @Test("nothing of an ambiguous or malformed request reaches a backend")
     func nothingReachesBackend() async throws {
         #expect(Self.corpus.count >= 60)
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             for bytes in Self.corpus {
                 let client = try node.client()
                 try client.send(bytes)
                 client.finish()
                 let shown = String(decoding: bytes.prefix(120), as: UTF8.self)
-                let answer = try? client.response()
-                #expect([400, 431, 501, 505].contains(answer?.status ?? 0), "\(shown)")
-                #expect(answer?["proxy-status"] == "test-node; error=http_request_error", "\(shown)")
+                let response = try? client.response()
+                #expect([400, 431, 501, 505].contains(response?.status ?? 0), "\(shown)")
+                #expect(response?["proxy-status"] == "test-node; error=http_request_error", "\(shown)")
                 #expect((try? client.hasEnded()) == true, "\(shown)")
             }
             // A valid request at last: it is all that the backend ever received.
@@ -28,7 +28,7 @@ struct RejectedRequestTests {
 
     @Test("bytes after a malformed request are not parsed")
     func nothingBehindIsRead() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             try client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 3, 4\r\n\r\n" + Request.get("/smuggled"))
@@ -41,7 +41,7 @@ struct RejectedRequestTests {
 
     @Test("requests before a malformed one are answered, in order")
     func earlierOnesAreAnswered() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
             try client.send(Request.get("/1") + Request.get("/2") + "GET /3 HTTP/1.1\r\n\r\n" + Request.get("/4"))

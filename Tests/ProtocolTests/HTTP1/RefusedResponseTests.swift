@@ -15,11 +15,11 @@ struct RejectedResponseTests {
         try await serve(backend, pool: "passive_health: off\ntimeouts: {response: 5s}") { node in
             let client = try node.client()
             for number in Self.corpus.indices {
-                let answer = try client.get("/\(number)")
-                #expect(answer.status == 502, "\(Self.corpus[number])")
-                #expect(answer["proxy-status"] == "test-node; error=http_protocol_error", "\(Self.corpus[number])")
-                #expect(answer.text == "502 Bad Gateway\n", "\(Self.corpus[number])")
-                #expect(answer["x-secret"] == nil && answer["connection"] == nil, "\(Self.corpus[number])")
+                let response = try client.get("/\(number)")
+                #expect(response.status == 502, "\(Self.corpus[number])")
+                #expect(response["proxy-status"] == "test-node; error=http_protocol_error", "\(Self.corpus[number])")
+                #expect(response.text == "502 Bad Gateway\n", "\(Self.corpus[number])")
+                #expect(response["x-secret"] == nil && response["connection"] == nil, "\(Self.corpus[number])")
             }
             try backend.record.wait("each connection's end") { $0.ended.count == Self.corpus.count }
         }
@@ -38,7 +38,7 @@ struct RejectedResponseTests {
             connection.waitForEnd()
         }
         try await serve(backend) { node async throws in
-            #expect(try node.get().faults(asOwn: 502, "http_protocol_error") == [])
+            #expect(try node.get().mismatches(asLocal: 502, "http_protocol_error") == [])
         }
     }
 
@@ -48,7 +48,7 @@ struct RejectedResponseTests {
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n")
-            try gate.pass()
+            try gate.wait()
             try connection.send("3\r\nabcd\r\n0\r\n\r\n")
             connection.waitForEnd()
         }

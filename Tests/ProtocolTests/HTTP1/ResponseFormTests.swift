@@ -18,9 +18,9 @@ struct ResponseFormTests {
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<2 {
-                let answer = try client.exchange("HEAD / HTTP/1.1\r\nHost: a\r\n\r\n")
-                #expect(answer.status == 200 && answer["x"] == "1")
-                if framing.hasPrefix("Content") { #expect(answer["content-length"] == "1000") }
+                let response = try client.exchange("HEAD / HTTP/1.1\r\nHost: a\r\n\r\n")
+                #expect(response.status == 200 && response["x"] == "1")
+                if framing.hasPrefix("Content") { #expect(response["content-length"] == "1000") }
             }
             #expect(backend.record.now.connections == 1)
         }
@@ -45,9 +45,9 @@ struct ResponseFormTests {
 
     @Test("an empty body is a body of length 0")
     func emptyBody() async throws {
-        try await serve(.answering(RawResponse.ok(""))) { node in
-            let answer = try node.get()
-            #expect(answer.status == 200 && answer["content-length"] == "0")
+        try await serve(.responding(RawResponse.ok(""))) { node in
+            let response = try node.get()
+            #expect(response.status == 200 && response["content-length"] == "0")
         }
     }
 
@@ -61,8 +61,8 @@ struct ResponseFormTests {
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<2 {
-                let answer = try client.get()
-                #expect(answer.isChunked && answer.text == "first second" && answer["connection"] == nil)
+                let response = try client.get()
+                #expect(response.isChunked && response.text == "first second" && response["connection"] == nil)
             }
             #expect(backend.record.now.connections == 2)
         }
@@ -76,8 +76,8 @@ struct ResponseFormTests {
         }
         try await serve(backend) { node in
             let client = try node.client()
-            let answer = try client.get()
-            #expect(answer.isChunked && answer.text == "old")
+            let response = try client.get()
+            #expect(response.isChunked && response.text == "old")
             #expect(try client.get().text == "old")
         }
     }
@@ -97,9 +97,9 @@ struct ResponseFormTests {
         try await serve(backend) { node in
             let client = try node.client()
             try client.send("GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n")
-            let answer = try client.response()
-            #expect(answer.text == "first second")
-            #expect(!answer.isChunked && answer["content-length"] == nil && answer["connection"] == "close")
+            let response = try client.response()
+            #expect(response.text == "first second")
+            #expect(!response.isChunked && response["content-length"] == nil && response["connection"] == "close")
         }
     }
 
@@ -109,7 +109,7 @@ struct ResponseFormTests {
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\n\r\nabc")
-            try gate.pass()
+            try gate.wait()
             connection.reset()
         }
         try await serve(backend) { node in

@@ -20,12 +20,12 @@ struct GRPCProxyTests {
 
     /// A mock gRPC service that dispatches by method name.
     private static func service(_ name: String = "") throws -> Backend {
-        try Backend.framed { frames, _ in
+        try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 guard frames.partial(on: stream)["te"] == "trailers" else { throw WireError.malformed("no te") }
                 switch frames.partial(on: stream)[":path"] {
                 case "/shop.Orders/Unary":
-                    let request = try frames.answer(on: stream).text
+                    let request = try frames.response(on: stream).text
                     try frames.begin(Self.begin, stream: stream, isLast: false)
                     try frames.sendData(name.isEmpty ? request : Self.message(name), on: stream)
                     try frames.begin(["grpc-status": "0"], stream: stream)
@@ -56,13 +56,13 @@ struct GRPCProxyTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(Self.call("Unary"), isLast: false)
             try client.sendData(Self.message("hello"), on: stream, isLast: true)
-            let answer = try client.answer(on: stream)
-            #expect(answer.text == Self.message("hello") && answer.trailers?.first(name: "grpc-status") == "0")
-            #expect(answer["content-type"] == "application/grpc" && answer["content-length"] == nil)
+            let response = try client.response(on: stream)
+            #expect(response.text == Self.message("hello") && response.trailers?.first(name: "grpc-status") == "0")
+            #expect(response["content-type"] == "application/grpc" && response["content-length"] == nil)
             let unknown = try client.begin(Self.call("Unknown"), isLast: false)
             try client.sendData(Self.message(""), on: unknown, isLast: true)
-            let failed = try client.answer(on: unknown)
-            #expect(failed.isAlone && failed["grpc-status"] == "12" && failed["content-length"] == nil)
+            let failed = try client.response(on: unknown)
+            #expect(failed.isHeadersOnly && failed["grpc-status"] == "12" && failed["content-length"] == nil)
         }
     }
 
@@ -79,9 +79,9 @@ struct GRPCProxyTests {
             trailers.add(name: "x-\(index)-bin", value: String(repeating: "QUJD", count: 250))
         }
         let sent = trailers
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
-                _ = try frames.answer(on: stream)
+                _ = try frames.response(on: stream)
                 try frames.begin(Self.begin, stream: stream, isLast: false)
                 try frames.sendData(Self.message("x"), on: stream)
                 try frames.begin(sent, stream: stream)
@@ -91,7 +91,7 @@ struct GRPCProxyTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(Self.call("Any"), isLast: false)
             try client.sendData(Self.message(""), on: stream, isLast: true)
-            let got = try #require(try client.answer(on: stream).trailers)
+            let got = try #require(try client.response(on: stream).trailers)
             #expect(got.first(name: "grpc-status") == "3" && got.first(name: "grpc-message") == message)
             #expect(got.count == (kilobytes <= 30 ? sent.count : 2))
         }
@@ -99,9 +99,9 @@ struct GRPCProxyTests {
 
     @Test("request trailers are forwarded up to the header size limit")
     func requestTrailers() async throws {
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
-                let count = try frames.answer(on: stream).trailers?.count ?? 0
+                let count = try frames.response(on: stream).trailers?.count ?? 0
                 try frames.begin([":status": "204", "x-count": "\(count)"], stream: stream)
             }
         }
@@ -115,7 +115,7 @@ struct GRPCProxyTests {
                 let stream = try client.begin(Self.call("Any"), isLast: false)
                 try client.sendData(Self.message(""), on: stream)
                 try client.begin(trailers, stream: stream)
-                #expect(try client.answer(on: stream)["x-count"] == "\(trailers.count)")
+                #expect(try client.response(on: stream)["x-count"] == "\(trailers.count)")
             }
         }
     }
@@ -135,7 +135,7 @@ struct GRPCProxyTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(Self.call("Echo"), isLast: false)
             // The response headers arrive before the first message.
-            try client.read { $0.partial(on: stream).fields != nil }
+            try client.read { $0.partial(on: stream).headers != nil }
             var expected = ""
             for text in ["a", "bc", "def"] {
                 try client.sendData(Self.message(text), on: stream)
@@ -143,8 +143,8 @@ struct GRPCProxyTests {
                 try client.read { $0.partial(on: stream).text == expected }
             }
             try client.sendData("", on: stream, isLast: true)
-            let answer = try client.answer(on: stream)
-            #expect(answer.trailers?.first(name: "grpc-message") == "\(expected.utf8.count)" && answer.reset == nil)
+            let response = try client.response(on: stream)
+            #expect(response.trailers?.first(name: "grpc-message") == "\(expected.utf8.count)" && response.reset == nil)
         }
     }
 
@@ -152,18 +152,18 @@ struct GRPCProxyTests {
     func balancing() async throws {
         try await serve(Self.service("x"), Self.service("y"), pool: Self.pool) { node in
             let client = try RawHTTP2Peer(node.endpoint)
-            let answers = try (0..<6).map { _ in
+            let responses = try (0..<6).map { _ in
                 let stream = try client.begin(Self.call("Unary"), isLast: false)
                 try client.sendData("", on: stream, isLast: true)
-                return try client.answer(on: stream).text.suffix(1)
+                return try client.response(on: stream).text.suffix(1)
             }
-            #expect(answers.filter { $0 == "x" }.count == 3 && answers.filter { $0 == "y" }.count == 3)
+            #expect(responses.filter { $0 == "x" }.count == 3 && responses.filter { $0 == "y" }.count == 3)
         }
     }
 
     @Test("a local error is a trailers-only gRPC status and is logged")
-    func ownAnswers() async throws {
-        let slow = try Backend.framed { frames, _ in
+    func ownResponses() async throws {
+        let slow = try Backend.http2 { frames, _ in
             while try frames.nextRequest() != nil {}
         }
         let directory = try PrivateDirectory()
@@ -184,14 +184,14 @@ struct GRPCProxyTests {
             let client = try RawHTTP2Peer(node.endpoint)
             for (path, status) in [("/slow", "4"), ("/gone", "14"), ("/none", "12")] {
                 let fields = RawHTTP2Peer.request("POST", path, ("content-type", "application/grpc+proto"))
-                let answer = try client.exchange(fields)
-                #expect(answer.status == 200 && answer["grpc-status"] == status && answer.isAlone, "\(path)")
-                #expect(answer["content-type"] == "application/grpc" && answer["proxy-status"] != nil)
+                let response = try client.exchange(fields)
+                #expect(response.status == 200 && response["grpc-status"] == status && response.isHeadersOnly, "\(path)")
+                #expect(response["content-type"] == "application/grpc" && response["proxy-status"] != nil)
             }
             // This does not apply to gRPC-Web.
             let other = RawHTTP2Peer.request("POST", "/none", ("content-type", "application/grpc-web"))
             #expect(try client.exchange(other).status == 404)
-            await node.beginEnd()
+            await node.beginShutdown()
             client.stream.close()
             try node.untilEnded()
         }
@@ -203,7 +203,7 @@ struct GRPCProxyTests {
     @Test("an idle call lasts until the pool's timeout and then gets a status")
     func quietCalls() async throws {
         let isWaiting = Monitor(false)
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 if frames.partial(on: stream)[":path"] == "/late" {
                     isWaiting.update { $0 = true }
@@ -223,9 +223,9 @@ struct GRPCProxyTests {
             // Wait for longer than the body timeout.
             #expect(try node.exchange("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n").status == 408)
             try client.sendData(Self.message("b"), on: stream)
-            let answer = try client.answer(on: stream)
-            #expect(answer.text == Self.message("a") && answer.trailers?.first(name: "grpc-status") == "4")
-            #expect(answer.trailers?.first(name: "grpc-message") == "response_stalled")
+            let response = try client.response(on: stream)
+            #expect(response.text == Self.message("a") && response.trailers?.first(name: "grpc-status") == "4")
+            #expect(response.trailers?.first(name: "grpc-message") == "response_stalled")
         }
     }
 
@@ -233,9 +233,9 @@ struct GRPCProxyTests {
     func checks(isPortNamed: Bool) async throws {
         let state = Monitor<UInt8>(1)
         let services = Monitor<Set<String>>([])
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
-                let request = try frames.answer(on: stream)
+                let request = try frames.response(on: stream)
                 if request[":path"] == "/grpc.health.v1.Health/Check" {
                     services.update { _ = $0.insert(String(decoding: request.body.dropFirst(7), as: UTF8.self)) }
                     try frames.begin(Self.begin, stream: stream, isLast: false)

@@ -10,9 +10,9 @@ struct HTTP2BackendEndTests {
 
     @Test("an unprocessed request is retried regardless of its method", arguments: ["reset", "goaway"])
     func refused(how: String) async throws {
-        let backend = try Backend.framed { frames, connection in
+        let backend = try Backend.http2 { frames, connection in
             while let stream = try frames.nextRequest() {
-                _ = try frames.answer(on: stream)
+                _ = try frames.response(on: stream)
                 if connection.index == 0, stream == 3 {
                     if how == "reset" { try frames.reset(stream, 7) } else { try frames.sendGoAway(last: 1) }
                     continue
@@ -32,7 +32,7 @@ struct HTTP2BackendEndTests {
     @Test("END_STREAM in a separate frame causes no reset")
     func separateEnd() async throws {
         let resets = Monitor(0)
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 if frames.partial(on: stream - 2).reset != nil { resets.update { $0 += 1 } }
                 try frames.begin([":status": "200", "content-length": "2"], stream: stream, isLast: false)
@@ -53,11 +53,11 @@ struct HTTP2BackendEndTests {
     @Test("open streams finish after a backend's GOAWAY")
     func goodbye() async throws {
         let gate = ThreadLatch()
-        let backend = try Backend.framed { frames, connection in
+        let backend = try Backend.http2 { frames, connection in
             while let stream = try frames.nextRequest() {
                 if connection.index == 0 {
                     try frames.sendGoAway(last: stream)
-                    try gate.pass()
+                    try gate.wait()
                 }
                 try frames.begin([":status": "200"], stream: stream, isLast: false)
                 try frames.sendData("\(connection.index)", on: stream, isLast: true)
@@ -77,7 +77,7 @@ struct HTTP2BackendEndTests {
 
     @Test("without keepalive a connection ends with its last exchange")
     func keepalive() async throws {
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() { try frames.begin([":status": "204"], stream: stream) }
         }
         try await serve(backend, pool: "\(Self.pool)\nkeepalive: 0") { node in
@@ -90,24 +90,24 @@ struct HTTP2BackendEndTests {
     func crossedGoodbye(isBusy: Bool) async throws {
         let gate = ThreadLatch()
         let isHeld = Monitor(false)
-        let backend = try Backend.framed { frames, connection in
+        let backend = try Backend.http2 { frames, connection in
             var held: Int?
             while let stream = try frames.nextRequest() {
                 // Status 204 from the HPACK static table.
-                let answer = Frame(type: Frame.Kind.headers, flags: 5, stream: stream, payload: [0x89])
+                let response = Frame(type: Frame.Kind.headers, flags: 5, stream: stream, payload: [0x89])
                 if frames.partial(on: stream)[":path"] == "/held" {
                     held = stream
                     isHeld.update { $0 = true }
                 } else if connection.index == 0 {
                     // Both arrive in one read: the response makes the node open the next stream just before the GOAWAY.
                     let goodbye = Frame.number(stream, 4) + Frame.number(0, 4)
-                    try frames.send(answer, Frame(type: Frame.Kind.goAway, payload: goodbye))
+                    try frames.send(response, Frame(type: Frame.Kind.goAway, payload: goodbye))
                     guard let held else { continue }
-                    try gate.pass()
+                    try gate.wait()
                     try frames.begin([":status": "204"], stream: held)
                 } else {
                     gate.open()
-                    try frames.send(answer)
+                    try frames.send(response)
                 }
             }
         }
@@ -127,7 +127,7 @@ struct HTTP2BackendEndTests {
 
     @Test("a request waiting for a stream moves to another connection when its connection closes")
     func crossedEnd() async throws {
-        let backend = try Backend.framed { frames, connection in
+        let backend = try Backend.http2 { frames, connection in
             guard let stream = try frames.nextRequest() else { return }
             if connection.index == 0 {
                 // The node must see the response and the close together, before it opens the next stream. Wait until it
@@ -152,7 +152,7 @@ struct HTTP2BackendEndTests {
     func burst() async throws {
         let count = Monitor(0)
         let gate = ThreadLatch()
-        let backend = try Backend.framed { frames, connection in
+        let backend = try Backend.http2 { frames, connection in
             var streams: [Int] = []
             if connection.index == 0 {
                 while streams.count < 6, let stream = try frames.nextRequest() { streams.append(stream) }
@@ -165,7 +165,7 @@ struct HTTP2BackendEndTests {
                 streams.append(stream)
                 count.update { $0 += 1 }
                 guard streams.count == 2 else { continue }
-                try gate.pass()
+                try gate.wait()
                 for stream in streams { try frames.begin([":status": "204"], stream: stream) }
                 streams = []
             }

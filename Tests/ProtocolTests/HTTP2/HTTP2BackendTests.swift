@@ -35,9 +35,9 @@ struct HTTP2BackendTests {
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
-            let answer = try client.get("/x")
-            #expect(answer.status == 200 && answer.text == "GET " && answer["x-a"] == "b")
-            #expect(answer["content-length"] == "4" && answer["connection"] == nil)
+            let response = try client.get("/x")
+            #expect(response.status == 200 && response.text == "GET " && response["x-a"] == "b")
+            #expect(response["content-length"] == "4" && response["connection"] == nil)
             #expect(try client.exchange(Request.with("POST", "/x", body: "abc")).text == "POST abc")
             let chunked =
                 "POST /x HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\nX-Sum: 7\r\n\r\n"
@@ -60,17 +60,17 @@ struct HTTP2BackendTests {
             return Frame(type: Frame.Kind.headers, flags: 5, stream: 1, payload: fields.block + field)
         }
         let seen = Monitor<[String]>([])
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             guard try frames.nextRequest() != nil else { return }
-            seen.update { $0 = frames.secretNames }
+            seen.update { $0 = frames.neverIndexedNames }
             try frames.send(section([":status": "200"], "x-theirs"))
             try frames.readToEnd()
         }
         try await serve(backend, pool: Self.pool) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             try client.send(section(RawHTTP2Peer.request(), "x-mine"))
-            #expect(try client.answer(on: 1).fields?.first(name: "x-theirs") == "a")
-            #expect(seen.now == ["x-mine"] && client.secretNames == ["x-theirs"])
+            #expect(try client.response(on: 1).headers?.first(name: "x-theirs") == "a")
+            #expect(seen.now == ["x-mine"] && client.neverIndexedNames == ["x-theirs"])
         }
     }
 
@@ -79,7 +79,7 @@ struct HTTP2BackendTests {
         let count = Monitor(0)
         let gate = ThreadLatch()
         // SETTINGS_MAX_CONCURRENT_STREAMS
-        let backend = try Backend.framed(settings: [3: 3]) { frames, _ in
+        let backend = try Backend.http2(settings: [3: 3]) { frames, _ in
             var streams: [Int] = []
             while let stream = try frames.nextRequest() {
                 if frames.partial(on: stream)[":path"] == "/first" {
@@ -89,7 +89,7 @@ struct HTTP2BackendTests {
                 streams.append(stream)
                 count.update { $0 += 1 }
                 guard streams.count == 3 else { continue }
-                try gate.pass()
+                try gate.wait()
                 for stream in streams { try frames.begin([":status": "204"], stream: stream) }
                 streams = []
             }
@@ -108,7 +108,7 @@ struct HTTP2BackendTests {
 
     @Test("a malformed response gets 502")
     func malformedResponses() async throws {
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 switch frames.partial(on: stream)[":path"] {
                 case "/status": try frames.begin(["x": "1"], stream: stream)
@@ -124,9 +124,9 @@ struct HTTP2BackendTests {
         }
         try await serve(backend, pool: Self.pool) { node in
             for path in ["/status", "/name", "/value"] {
-                let answer = try node.get(path)
+                let response = try node.get(path)
                 #expect(
-                    answer.status == 502 && answer["proxy-status"] == "test-node; error=http_protocol_error",
+                    response.status == 502 && response["proxy-status"] == "test-node; error=http_protocol_error",
                     "\(path)"
                 )
             }
@@ -134,10 +134,10 @@ struct HTTP2BackendTests {
             #expect(throws: WireError.truncated) { try node.get("/length") }
             #expect(try node.get("/other").status == 200)
         }
-        try await serve(.answering(), pool: Self.pool) { node in
+        try await serve(.responding(), pool: Self.pool) { node in
             // It speaks HTTP/1.1 only.
-            let answer = try node.get()
-            #expect(answer.status == 502)
+            let response = try node.get()
+            #expect(response.status == 502)
         }
     }
 
@@ -145,7 +145,7 @@ struct HTTP2BackendTests {
     func clientGone() async throws {
         let resets = Monitor<[Int]>([])
         let isSeen = Monitor(false)
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 if frames.partial(on: stream)[":path"] == "/held" {
                     isSeen.update { $0 = true }
@@ -185,13 +185,13 @@ struct HTTP2BackendTests {
             """
         }
         try await serve(yaml: yaml(secure.address)) { node in
-            let answers = try (0..<5).map { _ in try node.get().text }
+            let responses = try (0..<5).map { _ in try node.get().text }
             // The first part is the connection's number.
-            #expect(Set(answers).count == 1 && answers[0].hasSuffix("||"))
+            #expect(Set(responses).count == 1 && responses[0].hasSuffix("||"))
         }
         try await serve(yaml: yaml(old.address)) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502 && answer["proxy-status"]?.contains("error=tls_") == true)
+            let response = try node.get()
+            #expect(response.status == 502 && response["proxy-status"]?.contains("error=tls_") == true)
         }
     }
 
@@ -213,14 +213,14 @@ struct HTTP2BackendTests {
                 backends: ["\(server.address)"]
             """
         try await serve(yaml: yaml) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
+            let response = try node.get()
+            #expect(response.status == 502)
         }
     }
 
     @Test("a large request head is split into CONTINUATION frames")
     func largeRequest() async throws {
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() { try frames.begin([":status": "204"], stream: stream) }
         }
         try await serve(backend, listener: "limits: {header_size: 64KiB}", pool: Self.pool) { node async throws in
@@ -232,7 +232,7 @@ struct HTTP2BackendTests {
     @Test("health checks use HTTP/2 too")
     func checks() async throws {
         let status = Monitor("200")
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 let isCheck = frames.partial(on: stream)[":path"] == "/health"
                 try frames.begin([":status": isCheck ? status.now : "204"], stream: stream)
@@ -252,13 +252,13 @@ struct HTTP2BackendTests {
     @Test("mirrored requests use HTTP/2 if the mirror pool does")
     func mirror() async throws {
         let paths = Monitor<[String]>([])
-        let copies = try Backend.framed { frames, _ in
+        let copies = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 paths.update { $0.append(frames.partial(on: stream)[":path"] ?? "") }
                 try frames.begin([":status": "204"], stream: stream)
             }
         }
-        let main = try Backend.answering()
+        let main = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", routes: [{mirror: {pool: copies}, pool: main}]}
@@ -277,7 +277,7 @@ struct HTTP2BackendTests {
 
     @Test("each request that a client pipelines has a stream of its own")
     func pipelining() async throws {
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 try frames.begin([":status": "200"], stream: stream, isLast: false)
                 try frames.sendData("\(stream)", on: stream, isLast: true)

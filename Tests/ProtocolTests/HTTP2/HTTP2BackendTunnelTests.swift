@@ -11,14 +11,14 @@ struct HTTP2BackendTunnelTests {
         return try Backend { connection in
             let frames = try RawHTTP2Peer(serving: connection.stream, settings: [8: settings[8] ?? 0])
             while let stream = try frames.nextRequest() {
-                let fields = frames.partial(on: stream).fields
+                let fields = frames.partial(on: stream).headers
                 asked.update { $0 = fields }
                 if fields?.first(name: ":path") == "/forbidden" {
                     try frames.begin([":status": "403"], stream: stream)
                     continue
                 }
                 try frames.begin([":status": "200", "x-a": "b"], stream: stream, isLast: false)
-                let body = try frames.answer(on: stream).body
+                let body = try frames.response(on: stream).body
                 try frames.sendAll(body + Array("!".utf8), on: stream, isLast: true)
             }
         }
@@ -43,8 +43,8 @@ struct HTTP2BackendTunnelTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             try client.sendData("hello", on: stream, isLast: true)
-            let answer = try client.answer(on: stream)
-            #expect(answer.status == 200 && answer["x-a"] == "b" && answer.text == "hello!")
+            let response = try client.response(on: stream)
+            #expect(response.status == 200 && response["x-a"] == "b" && response.text == "hello!")
             #expect(try node.exchange(WebSocket.request("/forbidden")).status == 403)
         }
     }
@@ -58,7 +58,7 @@ struct HTTP2BackendTunnelTests {
                 return
             }
             guard let request = try connection.request() else { return }
-            try connection.send(WebSocket.answer(to: request))
+            try connection.send(WebSocket.response(to: request))
             try connection.send(connection.stream.readToEnd() + Array("!".utf8))
         }
         try await serve(backend, pool: "protocol: h2") { node in
@@ -78,10 +78,10 @@ struct HTTP2BackendTunnelTests {
         let asked = Monitor<TestHeaderList?>(nil)
         try await serve(backend([:], asked), pool: "protocol: h2") { node async throws in
             // The connection closes, since further bytes may belong to the requested protocol.
-            #expect(try node.exchange(WebSocket.request()).faults(asOwn: 501, "http_request_error", closes: true) == [])
+            #expect(try node.exchange(WebSocket.request()).mismatches(asLocal: 501, "http_request_error", closes: true) == [])
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
-            #expect(try client.answer(on: stream).status == 501)
+            #expect(try client.response(on: stream).status == 501)
             #expect(asked.now == nil)
         }
     }
@@ -110,8 +110,8 @@ struct HTTP2BackendTunnelTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try connection.send(WebSocket.answer(to: request) + "half a mess")
-            try gate.pass()
+            try connection.send(WebSocket.response(to: request) + "half a mess")
+            try gate.wait()
             connection.reset()
         }
         try await serveByTwoNodes(backend) { node in

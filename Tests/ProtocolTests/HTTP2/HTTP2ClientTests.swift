@@ -9,7 +9,7 @@ struct HTTP2ClientTests {
     /// Runs curl and returns its output followed by the HTTP version.
     private func curl(_ words: String...) throws -> String {
         let common = ["curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}"]
-        return try ExternalProgram(words: common + words).end().text
+        return try ExternalProgram(command: common + words).waitForExit().text
     }
 
     @Test("curl negotiates h2 over TLS unless it or the listener disables it")
@@ -17,7 +17,7 @@ struct HTTP2ClientTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(RawResponse.ok("secret"))
+        let backend = try Backend.responding(RawResponse.ok("secret"))
         let yaml = """
             listeners:
               web:
@@ -40,7 +40,7 @@ struct HTTP2ClientTests {
                 let common = [
                     "curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}",
                 ]
-                return try ExternalProgram(words: common + words + more + ["https://a.example:\(port)/x"]).end().text
+                return try ExternalProgram(command: common + words + more + ["https://a.example:\(port)/x"]).waitForExit().text
             }
             #expect(try get("web") == "secret|2")
             #expect(try get("web", "--http1.1") == "secret|1.1")
@@ -53,7 +53,7 @@ struct HTTP2ClientTests {
 
     @Test("h2c with prior knowledge and HTTP/1.1 share a port")
     func byPriorKnowledge() async throws {
-        let backend = try Backend.answering(RawResponse.ok("ok", "X-From: b"))
+        let backend = try Backend.responding(RawResponse.ok("ok", "X-From: b"))
         try await serve(backend) { node in
             let url = "http://127.0.0.1:\(node.port)/x?y=1"
             #expect(try curl("--http2-prior-knowledge", url) == "ok|2")
@@ -70,7 +70,7 @@ struct HTTP2ClientTests {
     func preface() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "unix:\(directory.path)/web", pool: main}
@@ -94,7 +94,7 @@ struct HTTP2ClientTests {
             try late.send(RawHTTP2Peer.preface)
             #expect(try late.response().status == 400)
         }
-        try await serve(.answering(), listener: "http2: false") { node in
+        try await serve(.responding(), listener: "http2: false") { node in
             let client = try node.client()
             try client.send(RawHTTP2Peer.preface)
             #expect(try client.response().status == 400)
@@ -111,17 +111,17 @@ struct HTTP2ClientTests {
             let known = try client.begin(RawHTTP2Peer.request("POST", "/1", ("content-length", "5")), isLast: false)
             try client.sendData("ab", on: known)
             try client.sendData("cde", on: known, isLast: true)
-            #expect(try client.answer(on: known).text == "5")
+            #expect(try client.response(on: known).text == "5")
             let cookies = [("cookie", "a=1"), ("cookie", "b=2"), ("te", "trailers")]
             var fields = RawHTTP2Peer.request("POST", "/2")
             for (name, value) in cookies { fields.add(name: name, value: value) }
             let unknown = try client.begin(fields, isLast: false)
             try client.sendData("abc", on: unknown)
             try client.begin(["x-sum": "1"], stream: unknown)
-            #expect(try client.answer(on: unknown).text == "3")
+            #expect(try client.response(on: unknown).text == "3")
             let empty = try client.begin(RawHTTP2Peer.request("POST", "/3"), isLast: false)
             try client.sendData("", on: empty, isLast: true)
-            #expect(try client.answer(on: empty).text == "0")
+            #expect(try client.response(on: empty).text == "0")
             let requests = backend.requests
             #expect(requests.map { String(decoding: $0.body, as: UTF8.self) } == ["abcde", "abc", ""])
             #expect(requests[0]["content-length"] == "5" && !requests[0].isChunked)
@@ -133,7 +133,7 @@ struct HTTP2ClientTests {
     @Test("responses of every form become frames")
     func responses() async throws {
         let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-        let answers = [
+        let responses = [
             "/length": RawResponse.ok("abc", "Connection: x-hop\r\nX-Hop: 1\r\nX-End: 2"),
             "/chunked": chunked + "2\r\nab\r\n1\r\nc\r\n0\r\nX-Sum: 9\r\n\r\n",
             "/close": "HTTP/1.1 200 OK\r\n\r\nabc", "/none": "HTTP/1.1 204 No Content\r\n\r\n",
@@ -142,7 +142,7 @@ struct HTTP2ClientTests {
         ]
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(answers[request.target] ?? "")
+                try connection.send(responses[request.target] ?? "")
                 if request.target == "/close" { return }
             }
         }
@@ -150,17 +150,17 @@ struct HTTP2ClientTests {
             let client = try RawHTTP2Peer(node.endpoint)
             func get(_ path: String) throws -> ReceivedHTTP2Message { try client.exchange(RawHTTP2Peer.request("GET", path)) }
             for path in ["/length", "/chunked", "/close", "/early"] {
-                let answer = try get(path)
-                #expect(answer.status == 200 && answer.text == "abc" && answer.reset == nil, "\(path)")
-                #expect(answer["connection"] == nil && answer["transfer-encoding"] == nil && answer["x-hop"] == nil)
+                let response = try get(path)
+                #expect(response.status == 200 && response.text == "abc" && response.reset == nil, "\(path)")
+                #expect(response["connection"] == nil && response["transfer-encoding"] == nil && response["x-hop"] == nil)
             }
             #expect(try get("/length")["x-end"] == "2")
             #expect(try get("/chunked").trailers?.first(name: "x-sum") == "9")
             #expect(try get("/early").interim.map { $0.first(name: "link") } == ["</a>"])
-            for path in ["/none", "/same"] { #expect(try get(path).isAlone, "\(path)") }
+            for path in ["/none", "/same"] { #expect(try get(path).isHeadersOnly, "\(path)") }
             #expect(try get("/same")["content-length"] == "3")
             let head = try client.exchange(RawHTTP2Peer.request("HEAD", "/length"))
-            #expect(head.isAlone && head["content-length"] == "3" && head.body.isEmpty)
+            #expect(head.isHeadersOnly && head["content-length"] == "3" && head.body.isEmpty)
         }
     }
 
@@ -178,7 +178,7 @@ struct HTTP2ClientTests {
             let stream = try client.begin(RawHTTP2Peer.request("PUT", "/", ("expect", "100-continue")), isLast: false)
             try client.read { !$0.partial(on: stream).interim.isEmpty }
             try client.sendData("abc", on: stream, isLast: true)
-            #expect(try client.answer(on: stream).text == "abc")
+            #expect(try client.response(on: stream).text == "abc")
         }
     }
 
@@ -187,7 +187,7 @@ struct HTTP2ClientTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/slow" { try gate.pass() }
+                if request.target == "/slow" { try gate.wait() }
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -195,19 +195,19 @@ struct HTTP2ClientTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let slow = try client.begin(RawHTTP2Peer.request("GET", "/slow"))
             let streams = try (0..<50).map { try client.begin(RawHTTP2Peer.request("GET", "/\($0)")) }
-            for (index, stream) in streams.enumerated() { #expect(try client.answer(on: stream).text == "/\(index)") }
-            #expect(client.partial(on: slow).fields == nil)
+            for (index, stream) in streams.enumerated() { #expect(try client.response(on: stream).text == "/\(index)") }
+            #expect(client.partial(on: slow).headers == nil)
             gate.open()
-            #expect(try client.answer(on: slow).text == "/slow")
+            #expect(try client.response(on: slow).text == "/slow")
         }
     }
 
     @Test("h2load has all of its requests answered", arguments: [1, 25])
     func load(streams: Int) async throws {
         let body = String(repeating: "x", count: 3_000)
-        try await serve(.answering(RawResponse.ok(body)), .answering(RawResponse.ok(body))) { node in
+        try await serve(.responding(RawResponse.ok(body)), .responding(RawResponse.ok(body))) { node in
             let words = ["h2load", "-n", "2000", "-c", "4", "-m", "\(streams)", "http://127.0.0.1:\(node.port)/"]
-            let text = try ExternalProgram(words: words).end().text
+            let text = try ExternalProgram(command: words).waitForExit().text
             #expect(text.contains("2000 succeeded, 0 failed, 0 errored, 0 timeout"), "\(text)")
         }
     }

@@ -9,7 +9,7 @@ struct HTTP2DrainTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.pass() }
+                if request.target == "/held" { try gate.wait() }
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -17,7 +17,7 @@ struct HTTP2DrainTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let held = try client.begin(RawHTTP2Peer.request("GET", "/held"))
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            await node.beginEnd()
+            await node.beginShutdown()
             try client.read { !$0.goAways.isEmpty }
             #expect(client.goAways.first?.last == Int(Int32.max) && client.goAways.first?.code == 0)
             #expect(try client.exchange(RawHTTP2Peer.request("GET", "/late")).text == "/late")
@@ -32,9 +32,9 @@ struct HTTP2DrainTests {
             // Data in transit for the refused stream is ignored.
             try client.sendData("either", on: refused, isLast: true)
             gate.open()
-            #expect(try client.answer(on: held).text == "/held")
+            #expect(try client.response(on: held).text == "/held")
             try client.readToEnd()
-            #expect(client.partial(on: refused).fields == nil)
+            #expect(client.partial(on: refused).headers == nil)
             try node.untilEnded()
             #expect(backend.requests.map(\.target) == ["/held", "/late"])
         }
@@ -50,15 +50,15 @@ struct HTTP2DrainTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(RawHTTP2Peer.request())
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            await node.beginEnd()
+            await node.beginShutdown()
             try client.readToEnd()
-            #expect(client.partial(on: stream).fields == nil)
+            #expect(client.partial(on: stream).headers == nil)
             try node.untilEnded()
         }
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
-            await node.beginEnd()
+            await node.beginShutdown()
             try client.readToEnd()
             #expect(client.goAways.map(\.last) == [Int(Int32.max), 1])
             try node.untilEnded()
@@ -67,7 +67,7 @@ struct HTTP2DrainTests {
 
     @Test("a removed listener's connections get GOAWAY on their next request and then close")
     func removedListener() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let yaml = { (name: String) in
             """
             listeners:

@@ -41,7 +41,7 @@ struct HTTP2LimitTests {
 
     @Test("a header section beyond the listener's limits is answered 431, however large it is")
     func headerSections() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, listener: "limits: {header_size: 2KiB, header_fields: 10}") { node in
             let client = try RawHTTP2Peer(node.endpoint)
             try client.read { !$0.settings.isEmpty }
@@ -95,7 +95,7 @@ struct HTTP2LimitTests {
             default: Frame(type: Frame.Kind.priority, stream: 1, payload: [0, 0, 0, 0, 1])
             }
         let burst = Array(repeatElement(frame.bytes, count: 100).joined())
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             let code = try self.code(client) { _ in try client.stream.send(burst) }
             #expect(code == Self.calm)
@@ -104,7 +104,7 @@ struct HTTP2LimitTests {
 
     @Test("a CONTINUATION flood closes the connection", arguments: [[], [0x10, 1, 0x78, 1, 0x79]])
     func continuation(payload: [UInt8]) async throws {
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             try client.send(Frame(type: Frame.Kind.headers, flags: 1, stream: 1, payload: [0x82]))
             let code = try self.code(client) { _ in
@@ -116,7 +116,7 @@ struct HTTP2LimitTests {
 
     @Test("a client that never opens its window times out")
     func tinyWindow() async throws {
-        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 1_000)))
+        let backend = try Backend.responding(RawResponse.ok(String(repeating: "x", count: 1_000)))
         try await serve(backend, listener: "timeouts: {idle: 200ms}") { node in
             // SETTINGS_INITIAL_WINDOW_SIZE
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1])
@@ -134,7 +134,7 @@ struct HTTP2LimitTests {
 
     @Test("a client that reads its response byte by byte keeps its stream")
     func slowReader() async throws {
-        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 1_000)))
+        let backend = try Backend.responding(RawResponse.ok(String(repeating: "x", count: 1_000)))
         try await serve(backend, listener: "timeouts: {idle: 2s, head: 500ms}") { node in
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1])
             let stream = try client.begin(RawHTTP2Peer.request())
@@ -144,13 +144,13 @@ struct HTTP2LimitTests {
                 try client.grant(1, on: stream)
             }
             try client.grant(1_000, on: stream)
-            #expect(try client.answer(on: stream).body.count == 1_000)
+            #expect(try client.response(on: stream).body.count == 1_000)
         }
     }
 
     @Test("a client that reads slower than min_rate is disconnected")
     func slowerThanAllowed() async throws {
-        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 1_000_000)))
+        let backend = try Backend.responding(RawResponse.ok(String(repeating: "x", count: 1_000_000)))
         let listener = "limits: {min_rate: 1KiB}\ntimeouts: {idle: 1s, head: 300ms}"
         try await serve(backend, listener: listener, pool: "timeouts: {idle: 1s}") { node in
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1])
@@ -168,7 +168,7 @@ struct HTTP2LimitTests {
 
     @Test("a client that opens only its stream window, not its connection window, times out")
     func emptyGrants() async throws {
-        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 100_000)))
+        let backend = try Backend.responding(RawResponse.ok(String(repeating: "x", count: 100_000)))
         try await serve(backend, listener: "timeouts: {idle: 1s, head: 300ms}") { node in
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1 << 20])
             let stream = try client.begin(RawHTTP2Peer.request())
@@ -176,9 +176,9 @@ struct HTTP2LimitTests {
             for _ in 0..<30 where client.partial(on: stream).reset == nil {
                 try client.grant(1, on: stream)
                 try self.letTimePass(node)
-                let pongs = client.pongs
+                let pongs = client.pingAckCount
                 try client.send(Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)))
-                try client.read { $0.pongs > pongs }
+                try client.read { $0.pingAckCount > pongs }
             }
             #expect(client.partial(on: stream).reset == 8)
         }
@@ -186,7 +186,7 @@ struct HTTP2LimitTests {
 
     @Test("a silent or idle client gets GOAWAY")
     func idle() async throws {
-        try await serve(.answering(), listener: "timeouts: {idle: 200ms, head: 200ms}") { node in
+        try await serve(.responding(), listener: "timeouts: {idle: 200ms, head: 200ms}") { node in
             let silent = try RawHTTP2Peer(node.endpoint)
             try silent.readToEnd()
             #expect(silent.goAways.map(\.code) == [0] && silent.goAways.first?.last == 0)
@@ -199,7 +199,7 @@ struct HTTP2LimitTests {
 
     @Test("an invalid frame closes the connection with the matching error code")
     func nonsense() async throws {
-        try await serve(.answering()) { node in
+        try await serve(.responding()) { node in
             let frames: [(Frame, Int)] = [
                 // On a stream that was never opened; a response's section; a length that the type does not have.
                 (Frame(type: Frame.Kind.data, stream: 1, payload: [1]), 1),

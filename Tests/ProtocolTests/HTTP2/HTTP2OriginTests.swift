@@ -25,7 +25,7 @@ struct HTTP2OriginTests {
 
     @Test("a trusted proxy names the client of each stream")
     func trustedProxy() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.0/8]") { node in
             let client = try RawHTTP2Peer(node.endpoint)
             for address in ["192.0.2.1", "192.0.2.2"] {
@@ -38,7 +38,7 @@ struct HTTP2OriginTests {
 
     @Test("a backend connection with connection-based authentication serves only that client connection")
     func connectionLogin() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             let login = RawHTTP2Peer.request("GET", "/", ("authorization", "Negotiate YII="))
@@ -57,10 +57,10 @@ struct HTTP2OriginTests {
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let own = try authority.issue("client", "")
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let tls = "tls: {certificates: [\(issued.yaml)], client_certificates: {ca: \(authority.certificate)}}"
         try await serve(backend, listener: tls) { node in
-            let answer = try curl(
+            let response = try curl(
                 authority,
                 "--write-out",
                 "|%{http_version}",
@@ -72,7 +72,7 @@ struct HTTP2OriginTests {
                 own.key,
                 "https://a.example:\(node.port)/"
             )
-            #expect(answer.text == "ok|2")
+            #expect(response.text == "ok|2")
             #expect(backend.requests.first?["x-forwarded-client-cert"]?.contains("CN=client") == true)
         }
     }

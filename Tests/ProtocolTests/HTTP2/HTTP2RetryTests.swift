@@ -14,7 +14,7 @@ struct HTTP2RetryTests {
     }
 
     @Test("a response with a retryable status is discarded and another backend is tried")
-    func unwantedAnswer() async throws {
+    func unwantedResponse() async throws {
         let attempts = Monitor(0)
         let script: Backend.FrameScript = { frames, _ in
             while let stream = try frames.nextRequest() {
@@ -23,7 +23,7 @@ struct HTTP2RetryTests {
                 try frames.sendData("\(attempt)", on: stream, isLast: true)
             }
         }
-        let backends = [try Backend.framed(script), try Backend.framed(script)]
+        let backends = [try Backend.http2(script), try Backend.http2(script)]
         let pool = "protocol: h2\npassive_health: off\nretries: {on: [503]}"
         try await serve(backends[0], backends[1], pool: pool) { node in
             let client = try node.client()
@@ -48,7 +48,7 @@ struct HTTP2RetryTests {
                 }
             }
         }
-        let backends = [try Backend.framed(script), try Backend.framed(script)]
+        let backends = [try Backend.http2(script), try Backend.http2(script)]
         let pool = "protocol: h2\npassive_health: off\nretries: {per_try_timeout: 50ms, hedge: true}"
         try await serve(backends[0], backends[1], pool: pool) { node in
             #expect(try node.get().text == "2")
@@ -59,7 +59,7 @@ struct HTTP2RetryTests {
     @Test("a stream reset counts as a backend failure even on a reused connection")
     func reset() async throws {
         let attempts = Monitor(0)
-        let backend = try Backend.framed { frames, _ in
+        let backend = try Backend.http2 { frames, _ in
             while let stream = try frames.nextRequest() {
                 if frames.partial(on: stream)[":path"] == "/reset" {
                     _ = Self.next(attempts)

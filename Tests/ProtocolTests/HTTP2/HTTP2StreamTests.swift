@@ -18,8 +18,8 @@ struct HTTP2StreamTests {
             let stream = try client.begin(RawHTTP2Peer.request("POST"), isLast: false)
             try client.sendData("abc", on: stream)
             try client.read { $0.partial(on: stream).reset != nil }
-            let answer = client.partial(on: stream)
-            #expect(answer.text == "enough" && answer.isComplete && answer.reset == 0)
+            let response = client.partial(on: stream)
+            #expect(response.text == "enough" && response.isComplete && response.reset == 0)
             // Data that was in transit is not an error.
             try client.sendData("def", on: stream, isLast: true)
             #expect(try client.exchange(RawHTTP2Peer.request("GET", "/")).reset == nil)
@@ -30,16 +30,16 @@ struct HTTP2StreamTests {
     func largeHead() async throws {
         let cookie = "Set-Cookie: a=\(String(repeating: "x", count: 4_000))\r\n"
         let head = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\(String(repeating: cookie, count: 12))\r\n"
-        try await serve(.answering(head)) { node in
+        try await serve(.responding(head)) { node in
             let client = try RawHTTP2Peer(node.endpoint)
-            let answer = try client.exchange(RawHTTP2Peer.request())
-            #expect(answer.status == 200 && answer.fields?.filter { $0.name == "set-cookie" }.count == 12)
+            let response = try client.exchange(RawHTTP2Peer.request())
+            #expect(response.status == 200 && response.headers?.filter { $0.name == "set-cookie" }.count == 12)
         }
     }
 
     @Test("a malformed request gets 400, affects only its stream and reaches no backend")
     func malformed() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             let refused: [(String, String)] = [
@@ -47,9 +47,9 @@ struct HTTP2StreamTests {
                 ("host", "b.example"), ("connection", "close"),
             ]
             for field in refused {
-                let answer = try client.exchange(RawHTTP2Peer.request("GET", "/", field))
+                let response = try client.exchange(RawHTTP2Peer.request("GET", "/", field))
                 #expect(
-                    answer.status == 400 && answer["proxy-status"] == "test-node; error=http_request_error",
+                    response.status == 400 && response["proxy-status"] == "test-node; error=http_request_error",
                     "\(field)"
                 )
             }
@@ -72,14 +72,14 @@ struct HTTP2StreamTests {
             for data in ["ab", "abcd"] {
                 let stream = try client.begin(RawHTTP2Peer.request("POST", "/", ("content-length", "3")), isLast: false)
                 try client.sendData(data, on: stream, isLast: true)
-                #expect(try client.answer(on: stream).status == 400)
+                #expect(try client.response(on: stream).status == 400)
             }
             #expect(backend.requests.isEmpty)
         }
     }
 
     @Test("a client's stream reset aborts the backend request")
-    func givingUp() async throws {
+    func clientReset() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
             connection.waitForEnd()
@@ -101,8 +101,8 @@ struct HTTP2StreamTests {
         }
         try await serve(backend) { node in
             let client = try RawHTTP2Peer(node.endpoint)
-            let answer = try client.exchange(RawHTTP2Peer.request())
-            #expect(answer.status == 200 && !answer.isComplete && answer.reset == 2)
+            let response = try client.exchange(RawHTTP2Peer.request())
+            #expect(response.status == 200 && !response.isComplete && response.reset == 2)
         }
     }
 
@@ -111,7 +111,7 @@ struct HTTP2StreamTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.head()
-            try gate.pass()
+            try gate.wait()
             _ = try connection.stream.read(40_000_000)
             try connection.send(RawResponse.ok("all"))
         }
@@ -141,9 +141,9 @@ struct HTTP2StreamTests {
                 before = sent
                 // A window update may follow the first PING reply, but precedes the second.
                 for _ in 0..<2 {
-                    let pongs = client.pongs
+                    let pongs = client.pingAckCount
                     try client.send(Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)))
-                    try client.read { $0.pongs > pongs }
+                    try client.read { $0.pingAckCount > pongs }
                 }
                 try sendMore()
             }
@@ -189,17 +189,17 @@ struct HTTP2StreamTests {
             }
             #expect(before < 30_000_000)
             try client.grant(size, on: stream)
-            #expect(try client.answer(on: stream).body.count == size)
+            #expect(try client.response(on: stream).body.count == size)
         }
     }
 
     @Test("one-byte chunks are coalesced into frames")
     func smallChunks() async throws {
         let body = String(repeating: "1\r\nx\r\n", count: 5_000)
-        try await serve(.answering(RawResponse.chunked + body + "0\r\n\r\n")) { node in
+        try await serve(.responding(RawResponse.chunked + body + "0\r\n\r\n")) { node in
             let client = try RawHTTP2Peer(node.endpoint)
-            let answer = try client.exchange(RawHTTP2Peer.request())
-            #expect(answer.body.count == 5_000 && answer.isComplete)
+            let response = try client.exchange(RawHTTP2Peer.request())
+            #expect(response.body.count == 5_000 && response.isComplete)
             #expect(client.dataFrames < 100)
         }
     }
@@ -209,12 +209,12 @@ struct HTTP2StreamTests {
         struct Line: Decodable { var `protocol`: String?, host: String?, status: Int, client: String, reason: String? }
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        try await serve(.answering(), rest: "log: {access: \"\(directory.path)/log\"}") { node in
+        try await serve(.responding(), rest: "log: {access: \"\(directory.path)/log\"}") { node in
             let client = try RawHTTP2Peer(node.endpoint)
             #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             #expect(try client.exchange(RawHTTP2Peer.request("GET", "/", ("te", "x"))).status == 400)
             client.stream.close()
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
         }
         let lines = try directory.text(of: "log").split(separator: "\n")

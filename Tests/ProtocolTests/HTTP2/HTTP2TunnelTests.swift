@@ -26,7 +26,7 @@ struct HTTP2TunnelTests {
     /// Opens a tunnel.
     private func open(_ client: RawHTTP2Peer) throws -> Int {
         let stream = try client.begin(Self.connect(), isLast: false)
-        try client.read { $0.partial(on: stream).fields != nil }
+        try client.read { $0.partial(on: stream).headers != nil }
         #expect(client.partial(on: stream).status == 200)
         return stream
     }
@@ -35,7 +35,7 @@ struct HTTP2TunnelTests {
     private func accepting(_ script: @escaping @Sendable (BackendConnection) throws -> Void) throws -> Backend {
         try Backend { connection in
             guard let request = try connection.request() else { return }
-            try connection.send(WebSocket.answer(to: request))
+            try connection.send(WebSocket.response(to: request))
             try script(connection)
         }
     }
@@ -49,10 +49,10 @@ struct HTTP2TunnelTests {
             try client.read { $0.settings[8] == 1 }
             let own = ("sec-websocket-key", "of no use")
             let stream = try client.begin(Self.connect("/chat?room=1", own, ("cookie", "a=1")), isLast: false)
-            try client.read { $0.partial(on: stream).fields != nil }
-            let answer = client.partial(on: stream)
-            #expect(answer.status == 200 && answer["sec-websocket-protocol"] == "chat")
-            for name in ["sec-websocket-accept", "upgrade", "connection"] { #expect(answer[name] == nil) }
+            try client.read { $0.partial(on: stream).headers != nil }
+            let response = client.partial(on: stream)
+            #expect(response.status == 200 && response["sec-websocket-protocol"] == "chat")
+            for name in ["sec-websocket-accept", "upgrade", "connection"] { #expect(response[name] == nil) }
             let request = try #require(backend.requests.first)
             #expect(request.startLine == "GET /chat?room=1 HTTP/1.1" && request["cookie"] == "a=1")
             #expect(request.values("connection") == ["Upgrade"] && request.values("upgrade") == ["websocket"])
@@ -76,7 +76,7 @@ struct HTTP2TunnelTests {
 
             let goodbye = WebSocket.Frame(kind: .close, payload: [3, 232])
             try client.sendAll(here.bytes(of: goodbye), on: stream)
-            let end = try client.answer(on: stream)
+            let end = try client.response(on: stream)
             #expect(end.isComplete && end.body.suffix(4) == there.bytes(of: goodbye)[...])
             try client.sendData("", on: stream, isLast: true)
             try await node.until(#"apus_listener_tunnels{listener="web"}"#, is: 0)
@@ -89,21 +89,21 @@ struct HTTP2TunnelTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            if isEarly { try gate.pass() }
-            try connection.send(WebSocket.answer(to: request))
+            if isEarly { try gate.wait() }
+            try connection.send(WebSocket.response(to: request))
             try connection.send(connection.stream.readToEnd() + Array(repeating: 120, count: 1 << 20))
         }
         try await serve(backend) { node in
             let client = try self.client(node)
             let words = "GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n"
             let stream = try client.begin(Self.connect(), isLast: false)
-            if !isEarly { try client.read { $0.partial(on: stream).fields != nil } }
+            if !isEarly { try client.read { $0.partial(on: stream).headers != nil } }
             try client.sendData(words, on: stream, isLast: true)
             try backend.record.wait("the request") { $0.requests.count == 1 }
             gate.open()
-            let answer = try client.answer(on: stream)
-            #expect(answer.status == 200 && answer.reset == nil && answer.text.hasPrefix(words))
-            #expect(answer.body.count == words.utf8.count + 1 << 20)
+            let response = try client.response(on: stream)
+            #expect(response.status == 200 && response.reset == nil && response.text.hasPrefix(words))
+            #expect(response.body.count == words.utf8.count + 1 << 20)
             #expect(backend.requests.count == 1)
         }
     }
@@ -114,14 +114,14 @@ struct HTTP2TunnelTests {
         let backend = try accepting { connection in
             try connection.send("that is all")
             connection.finish()
-            try gate.pass()
+            try gate.wait()
             let rest = try connection.stream.readToEnd()
             last.update { $0 = rest }
         }
         try await serve(backend, rest: Self.admin) { node in
             let client = try self.client(node)
             let stream = try open(client)
-            #expect(try client.answer(on: stream).text == "that is all")
+            #expect(try client.response(on: stream).text == "that is all")
             // The client finishes sending long before the backend reads.
             let words = [UInt8](repeating: 121, count: 200_000)
             try client.sendAll(words, on: stream, isLast: true)
@@ -140,7 +140,7 @@ struct HTTP2TunnelTests {
         let gate = ThreadLatch()
         let backend = try accepting { connection in
             try connection.send("half a mess")
-            try gate.pass()
+            try gate.wait()
             connection.reset()
         }
         try await serve(backend) { node in
@@ -148,9 +148,9 @@ struct HTTP2TunnelTests {
             let stream = try open(client)
             try client.read { $0.partial(on: stream).text == "half a mess" }
             gate.open()
-            let answer = try client.answer(on: stream)
+            let response = try client.response(on: stream)
             // CANCEL signals a broken connection (RFC 8441 section 5).
-            #expect(!answer.isComplete && answer.reset == 8)
+            #expect(!response.isComplete && response.reset == 8)
         }
     }
 
@@ -194,7 +194,7 @@ struct HTTP2TunnelTests {
         try await serve(busy, rest: "drain: {notice: 0s, deadline: 500ms}") { node in
             let client = try self.client(node)
             let stream = try open(client)
-            await node.beginEnd()
+            await node.beginShutdown()
             try client.read { !$0.goAways.isEmpty }
             try client.sendData(WebSocket(stream: client.stream, isClient: true).bytes(of: .text("")), on: stream)
             try client.read { $0.partial(on: stream).body == [0x81, 0] }
@@ -231,17 +231,17 @@ struct HTTP2TunnelTests {
                 let stream = try client.begin(fields, isLast: false)
                 // Data on a rejected tunnel must not be parsed as a request.
                 try client.sendData("GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n", on: stream)
-                return try client.answer(on: stream).status
+                return try client.response(on: stream).status
             }
-            let answers = ["/off": 501, "/fixed": 501, "/moved": 301, "/ignorant": 501, "/outdated": 426, "/liar": 502]
-            for (path, expected) in answers { #expect(try status(Self.connect(path)) == expected, "\(path)") }
+            let responses = ["/off": 501, "/fixed": 501, "/moved": 301, "/ignorant": 501, "/outdated": 426, "/liar": 502]
+            for (path, expected) in responses { #expect(try status(Self.connect(path)) == expected, "\(path)") }
             #expect(try status(Self.connect(to: "chat")) == 501)
             #expect(try status(Self.connect(to: "websocket, chat")) == 400)
             #expect(try status(RawHTTP2Peer.request("GET", "/", (":protocol", "websocket"))) == 400)
             #expect(try status(RawHTTP2Peer.request("CONNECT")) == 501)
             #expect(Set(backend.record.now.targets) == ["/ignorant", "/outdated", "/liar"])
         }
-        try await serve(.answering(), listener: "upgrades: off") { node in
+        try await serve(.responding(), listener: "upgrades: off") { node in
             let client = try self.client(node)
             #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             #expect(client.settings[8] == nil)

@@ -14,9 +14,9 @@ struct LoweredWindowTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            let head = isTunnel ? WebSocket.answer(to: request) : RawResponse.chunked + "3e8\r\n"
+            let head = isTunnel ? WebSocket.response(to: request) : RawResponse.chunked + "3e8\r\n"
             try connection.send(head + Self.piece + (isTunnel ? "" : "\r\n"))
-            try gate.pass()
+            try gate.wait()
             if !isTunnel { try connection.send("0\r\n\r\n") }
         }
         try await serve(backend) { node in
@@ -26,9 +26,9 @@ struct LoweredWindowTests {
             try client.read { $0.partial(on: stream).body.count == 1_000 }
             try client.lowerWindows(to: 0)
             gate.open()
-            let answer = try client.answer(on: stream)
+            let response = try client.response(on: stream)
             // A tunnel cannot end with a HEADERS frame.
-            if isTunnel { #expect(answer.reset == 8) } else { #expect(answer.isComplete && answer.reset == nil) }
+            if isTunnel { #expect(response.reset == 8) } else { #expect(response.isComplete && response.reset == nil) }
             // The connection stays usable.
             let other = try client.begin(RawHTTP2Peer.request("CONNECT", "a:1"))
             try client.read { $0.partial(on: other).status == 501 }
@@ -40,8 +40,8 @@ struct LoweredWindowTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try connection.send(WebSocket.answer(to: request) + Self.piece)
-            try gate.pass()
+            try connection.send(WebSocket.response(to: request) + Self.piece)
+            try gate.wait()
         }
         try await serve(backend, rest: "admin: {address: \"127.0.0.1:0\"}") { node in
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 600])
@@ -53,8 +53,8 @@ struct LoweredWindowTests {
             // Give the node time to process the event.
             try await node.until("apus_listener_connections{listener=\"web\"}", is: 1)
             try client.grant(500, on: stream)
-            let answer = try client.answer(on: stream)
-            #expect(answer.body.count == 1_000 && answer.isComplete)
+            let response = try client.response(on: stream)
+            #expect(response.body.count == 1_000 && response.isComplete)
         }
     }
 
@@ -68,7 +68,7 @@ struct LoweredWindowTests {
                     continue
                 }
                 try connection.send(RawResponse.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
-                try gate.pass()
+                try gate.wait()
                 try connection.send("0\r\n\r\n")
             }
         }
@@ -77,7 +77,7 @@ struct LoweredWindowTests {
             let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == count }
             gate.open()
-            #expect(try client.answer(on: stream).isComplete)
+            #expect(try client.response(on: stream).isComplete)
             #expect(try client.exchange(RawHTTP2Peer.request("GET", "/later")).status == 204)
         }
     }
@@ -88,7 +88,7 @@ struct LoweredWindowTests {
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send(RawResponse.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
-            try gate.pass()
+            try gate.wait()
             try connection.send("0\r\n\r\n")
             connection.waitForEnd()
         }
@@ -140,7 +140,7 @@ struct LoweredWindowTests {
             try frames.read { $0.partial(on: stream).body.count == 1_000 }
             try frames.lowerWindows(to: 0)
             gate.open()
-            #expect(try frames.answer(on: stream).isComplete)
+            #expect(try frames.response(on: stream).isComplete)
             try frames.begin([":status": "204"], stream: stream)
             connection.waitForEnd()
         }
@@ -148,7 +148,7 @@ struct LoweredWindowTests {
             let client = try node.client()
             let head = "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
             try client.send(head + "3e8\r\n\(Self.piece)\r\n")
-            try gate.pass()
+            try gate.wait()
             try client.send("0\r\n\r\n")
             #expect(try client.response().status == 204)
         }

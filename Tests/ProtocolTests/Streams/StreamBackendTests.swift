@@ -10,7 +10,7 @@ struct StreamBackendTests {
 
     @Test("a backend that refuses or closes before any data is replaced by another", arguments: [true, false])
     func retry(refuses: Bool) async throws {
-        let good = try Backend.talking("good")
+        let good = try Backend.lineEcho("good")
         let closed = try TestSocket.bind(.ip("127.0.0.1", port: 0))
         defer { close(closed) }
         let ending = try Backend { _ in }
@@ -50,7 +50,7 @@ struct StreamBackendTests {
 
     @Test("a connection over the limit is queued until the queue timeout")
     func queue() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let list = ["{address: \"\(backend.address)\", max_connections: 1}"]
         try await serve(yaml: streamYAML(list, pool: "queue: {timeout: 20s}"), stopping: [backend]) { node in
             let first = try node.client()
@@ -67,20 +67,20 @@ struct StreamBackendTests {
             #expect(try second.line() == "a: early")
             #expect(backend.record.now.connections == 2)
         }
-        let other = try Backend.talking("b")
+        let other = try Backend.lineEcho("b")
         let short = ["{address: \"\(other.address)\", max_connections: 1}"]
         try await serve(yaml: streamYAML(short, pool: "queue: {timeout: 100ms}"), stopping: [other]) { node in
             let first = try node.client()
             #expect(try first.line() == "b")
             #expect(try node.client().isReset())
             #expect(try await node.metric(#"apus_errors_total{pool="main",reason="queue_timeout"}"#) == 1)
-            #expect(try first.say("x") == "b: x")
+            #expect(try first.exchangeLine("x") == "b: x")
         }
     }
 
     @Test("the backend with the fewest connections gets the next, for their whole life")
     func leastConnections() async throws {
-        let backends = try ["a", "b"].map { try Backend.talking($0) }
+        let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
         let yaml = streamYAML(backends.map { "\"\($0.address)\"" }, pool: "algorithm: least_connections")
         try await serve(yaml: yaml, stopping: backends) { node in
             var clients: [String: [Client]] = [:]
@@ -98,7 +98,7 @@ struct StreamBackendTests {
 
     @Test("TCP hashing uses the client address regardless of hash_key", arguments: ["ip_hash", "maglev"])
     func byAddress(algorithm: String) async throws {
-        let backends = try ["a", "b", "c"].map { try Backend.talking($0) }
+        let backends = try ["a", "b", "c"].map { try Backend.lineEcho($0) }
         let key = algorithm == "maglev" ? ", hash_key: {header: x-user}" : ""
         let yaml = streamYAML(backends.map { "\"\($0.address)\"" }, pool: "algorithm: \(algorithm)\(key)")
         try await serve(yaml: yaml, stopping: backends) { node in
@@ -117,7 +117,7 @@ struct StreamBackendTests {
     @Test("when checks find a backend down its connections are kept or closed", arguments: ["keep", "close"])
     func down(onDown: String) async throws {
         let isUp = Monitor(true)
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let health = try Backend { connection in
             while try connection.request() != nil {
                 try connection.send(RawResponse.status(isUp.now ? "200 Yes" : "503 No"))
@@ -137,7 +137,7 @@ struct StreamBackendTests {
                 try backend.record.wait("the backend's end") { $0.ended == [0] }
             } else {
                 try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 0)
-                #expect(try client.say("still here") == "a: still here")
+                #expect(try client.exchangeLine("still here") == "a: still here")
             }
             #expect(try node.client().isReset())
         }
@@ -153,7 +153,7 @@ struct StreamBackendTests {
         let check = #"health_check: {type: tcp, send: "PING\r\n", expect: "+PONG", interval: 20ms}"#
         try await serve(yaml: streamYAML(quoted(backend), pool: check), stopping: [backend]) { node in
             try await node.untilReady()
-            #expect(try node.client().say("x") == "-ERR")
+            #expect(try node.client().exchangeLine("x") == "-ERR")
         }
     }
 }

@@ -22,7 +22,7 @@ struct GossipTCPClientTests {
             let client = try Client(node.endpoint, from: .ip("127.0.0.3", port: 0))
             let port = TestSocket.port(of: client.stream.descriptor)
             #expect(try client.line() == "PROXY TCP4 127.0.0.3 127.0.0.1 \(port) \(node.port)")
-            #expect(try client.say("x") == "x")
+            #expect(try client.exchangeLine("x") == "x")
         }
     }
 

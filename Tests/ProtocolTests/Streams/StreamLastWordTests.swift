@@ -19,7 +19,7 @@ struct StreamFinalDataTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             connected.update { $0 = connection.stream }
-            try gate.pass()
+            try gate.wait()
         }
         try await serve(yaml: streamYAML(["\"\(backend.address)\""]), stopping: [backend]) { node in
             let client = try Client(node.endpoint, receiveBuffer: 1 << 14)

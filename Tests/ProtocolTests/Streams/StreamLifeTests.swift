@@ -11,13 +11,13 @@ struct StreamLifecycleTests {
 
     @Test("connections survive reloads and count toward the new pool's limits")
     func reload() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let list = ["{address: \"\(backend.address)\", max_connections: 1}"]
         try await serve(yaml: streamYAML(list), stopping: [backend]) { node in
             let client = try node.client()
             #expect(try client.line() == "a")
             try await node.reload(streamYAML(list, pool: "queue: {timeout: 20s}, keepalive: 7"))
-            #expect(try client.say("x") == "a: x")
+            #expect(try client.exchangeLine("x") == "a: x")
             #expect(try await node.admin("/v1/pools").text.contains(#""in_flight":{"cluster":1,"local":1}"#))
             let second = try node.client()
             try await node.until(#"apus_pool_waiting{pool="main"}"#, is: 1)
@@ -28,8 +28,8 @@ struct StreamLifecycleTests {
 
     @Test("connections survive their listener's removal or change of protocol")
     func listeners() async throws {
-        let backend = try Backend.talking("a")
-        let web = try Backend.answering()
+        let backend = try Backend.lineEcho("a")
+        let web = try Backend.responding()
         let http = """
             listeners:
               web: {address: "127.0.0.1:0", pool: main}
@@ -42,11 +42,11 @@ struct StreamLifecycleTests {
             #expect(try client.line() == "a")
             try await node.reload(http)
             #expect(try node.get().status == 200)
-            #expect(try client.say("x") == "a: x")
+            #expect(try client.exchangeLine("x") == "a: x")
             let other = http.replacing("web:", with: "other:")
             try await node.reload(other)
             #expect(try Client(node.endpoint("other")).get().status == 200)
-            #expect(try client.say("y") == "a: y")
+            #expect(try client.exchangeLine("y") == "a: y")
             try await node.reload(streamYAML(quoted(backend)))
             #expect(try node.client().line() == "a")
         }
@@ -55,7 +55,7 @@ struct StreamLifecycleTests {
     @Test("a drained backend keeps its connections, until the pool's deadline where it has one")
     func drainedBackend() async throws {
         for deadline in [nil, "100ms"] {
-            let backends = try ["a", "b"].map { try Backend.talking($0) }
+            let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
             let list = backends.enumerated().map { "{name: b\($0), address: \"\($1.address)\"}" }
             let yaml = streamYAML(list, pool: deadline.map { "drain_deadline: \($0)" } ?? "")
             try await serve(yaml: yaml, stopping: backends) { node in
@@ -64,7 +64,7 @@ struct StreamLifecycleTests {
                 #expect(try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#).status == 200)
                 if deadline == nil {
                     for _ in 0..<4 { #expect(try node.client().line() == "b") }
-                    #expect(try client.say("x") == "a: x")
+                    #expect(try client.exchangeLine("x") == "a: x")
                 } else {
                     #expect(try client.isReset())
                 }
@@ -74,14 +74,14 @@ struct StreamLifecycleTests {
 
     @Test("shutdown waits for open connections")
     func nodeWaits() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let yaml = streamYAML(quoted(backend)) + "\ndrain: {notice: 0s, deadline: 1h}"
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
             #expect(try client.line() == "a")
-            await node.beginEnd()
+            await node.beginShutdown()
             while (try? node.client().line()) != nil { await Task.yield() }
-            #expect(try client.say("x") == "a: x")
+            #expect(try client.exchangeLine("x") == "a: x")
             client.close()
             try node.untilEnded()
         }
@@ -89,12 +89,12 @@ struct StreamLifecycleTests {
 
     @Test("connections are closed at the node's drain deadline")
     func nodeDeadline() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let yaml = streamYAML(quoted(backend)) + "\ndrain: {notice: 0s, deadline: 300ms}"
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
             #expect(try client.line() == "a")
-            await node.beginEnd()
+            await node.beginShutdown()
             #expect(try client.isReset())
             try node.untilEnded()
             try backend.record.wait("the backend's end") { $0.ended == [0] }
@@ -103,12 +103,12 @@ struct StreamLifecycleTests {
 
     @Test("connections and bytes are counted by listener, pool and backend")
     func metrics() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         try await serve(yaml: streamYAML(quoted(backend)), stopping: [backend]) { node in
             let labels = "{listener=\"web\",pool=\"main\",backend=\"\(backend.address)\"}"
             let clients = try (0..<3).map { _ in try node.client() }
             for client in clients { #expect(try client.line() == "a") }
-            #expect(try clients[0].say("12345678") == "a: 12345678")
+            #expect(try clients[0].exchangeLine("12345678") == "a: 12345678")
             clients[2].close()
             try await node.until("apus_stream_connections\(labels)", is: 2)
             #expect(try await node.metric("apus_stream_connections_total\(labels)") == 3)
@@ -141,19 +141,19 @@ struct StreamLifecycleTests {
     func log() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let log = "\nlog: {access: \"\(directory.path)/access.log\"}"
         let lines = try await serve(yaml: streamYAML(quoted(backend)) + log, stopping: [backend]) { node in
             let client = try node.client()
             #expect(try client.line() == "a")
-            #expect(try client.say("x") == "a: x")
+            #expect(try client.exchangeLine("x") == "a: x")
             client.finish()
             #expect(try client.line() == nil)
             let other = try node.client()
             #expect(try other.line() == "a")
             other.reset()
             try backend.record.wait("both ends") { $0.ended.count == 2 }
-            await node.beginEnd()
+            await node.beginShutdown()
             try node.untilEnded()
             let text = try directory.text(of: "access.log")
             return try text.split(separator: "\n").map { try JSONDecoder().decode(Line.self, from: Data($0.utf8)) }

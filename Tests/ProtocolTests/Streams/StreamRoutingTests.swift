@@ -95,7 +95,7 @@ struct StreamRoutingTests {
 
     @Test("non-TLS clients take the default route at once, and silent ones after a timeout")
     func plain() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let routes = ["{match: {sni: a.example}, pool: nobody}", "{pool: main}"]
         let pools: KeyValuePairs = ["nobody": "127.0.0.1:1", "main": backend.address]
         try await serve(yaml: yaml(routes, pools, listener: "timeouts: {head: 1h}"), stopping: [backend]) { node in
@@ -108,7 +108,7 @@ struct StreamRoutingTests {
             ended.finish()
             #expect(try ended.line() == "a")
         }
-        let other = try Backend.talking("b")
+        let other = try Backend.lineEcho("b")
         let pool: KeyValuePairs = ["nobody": "127.0.0.1:1", "main": other.address]
         try await serve(yaml: yaml(routes, pool, listener: "timeouts: {head: 50ms}"), stopping: [other]) { node in
             let found = try node.client().line()
@@ -118,7 +118,7 @@ struct StreamRoutingTests {
 
     @Test("where no route matches the client is reset")
     func noRoute() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         let pools: KeyValuePairs = ["main": backend.address]
         try await serve(yaml: yaml(["{match: {sni: a.example}, pool: main}"], pools), stopping: [backend]) { node in
             let client = try node.client()
@@ -133,7 +133,7 @@ struct StreamRoutingTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backends = try ["one", "two"].map { try Backend.talking($0) }
+        let backends = try ["one", "two"].map { try Backend.lineEcho($0) }
         let pools: KeyValuePairs = ["one": backends[0].address, "two": backends[1].address]
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         let routes = ["{match: {sni: one.example}, pool: one}", "{pool: two}"]

@@ -16,10 +16,10 @@ struct RawGossipConnectionTests {
 
     @Test("a backend can speak first")
     func greeting() async throws {
-        try await serve(.talking("a"), listener: tcp) { node in
+        try await serve(.lineEcho("a"), listener: tcp) { node in
             let client = try node.client()
             #expect(try client.line() == "a")
-            for word in ["one", "two"] { #expect(try client.say(word) == "a: \(word)") }
+            for word in ["one", "two"] { #expect(try client.exchangeLine(word) == "a: \(word)") }
         }
     }
 
@@ -142,7 +142,7 @@ struct RawGossipConnectionTests {
 
     @Test("an idle connection times out")
     func idle() async throws {
-        let backend = try Backend.talking("a")
+        let backend = try Backend.lineEcho("a")
         try await serve(backend, listener: "\(tcp)\ntimeouts: {idle: 200ms}") { node in
             let client = try node.client()
             #expect(try client.line() == "a")
@@ -188,10 +188,10 @@ struct RawGossipConnectionTests {
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
             let bytes = [UInt8](repeating: 2, count: 1 << 20)
-            var refusals = 0
-            while refusals < 20 {
+            var rejections = 0
+            while rejections < 20 {
                 let count = send(client.stream.descriptor, bytes, bytes.count, CInt(MSG_DONTWAIT))
-                refusals = count < 0 ? refusals + 1 : 0
+                rejections = count < 0 ? rejections + 1 : 0
                 if count < 0 { try await Task.sleep(for: .milliseconds(10)) }
             }
             // An end behind which nothing breaks off what was said before.

@@ -8,8 +8,8 @@ import Testing
 @Suite("TCP streams of down or drained backends")
 struct StreamWithdrawalTests {
     private func drain(_ backend: String, _ isDrained: Bool, by node: RunningNode) async throws {
-        let answer = try await node.put("/v1/pools/main/backends/\(backend)", "{\"drain\": \(isDrained)}")
-        #expect(answer.status == 200)
+        let response = try await node.put("/v1/pools/main/backends/\(backend)", "{\"drain\": \(isDrained)}")
+        #expect(response.status == 200)
     }
 
     @Test("a backend drained during the connect is replaced by another")
@@ -21,7 +21,7 @@ struct StreamWithdrawalTests {
         let port = TestSocket.port(of: slow)
         let first = try Client(.ip("127.0.0.1", port: port))
         defer { first.close() }
-        let other = try Backend.talking("other")
+        let other = try Backend.lineEcho("other")
         let list = ["{name: slow, address: \"127.0.0.1:\(port)\"}", "{name: other, address: \"\(other.address)\"}"]
         let yaml = streamYAML(list, pool: "drain_deadline: 0s, timeouts: {connect: 20s}")
         try await serve(yaml: yaml, stopping: [other]) { node in
@@ -61,15 +61,15 @@ struct StreamWithdrawalTests {
             up.update { $0 = ["a"] }
             try await node.until(isUpB, is: 0)
             let client = try node.client()
-            #expect(try client.say("x") == "a: x")
+            #expect(try client.exchangeLine("x") == "a: x")
             up.update { $0 = [] }
             try await node.until(isUpA, is: 0)
-            #expect(try client.say("y") == "a: y")
+            #expect(try client.exchangeLine("y") == "a: y")
             try await node.reload(streamYAML(list, pool: "\(pool), keepalive: 7"))
-            #expect(try client.say("z") == "a: z")
+            #expect(try client.exchangeLine("z") == "a: z")
             up.update { $0 = ["b"] }
             #expect(try client.isReset())
-            #expect(try node.client().say("x") == "b: x")
+            #expect(try node.client().exchangeLine("x") == "b: x")
         }
     }
 }

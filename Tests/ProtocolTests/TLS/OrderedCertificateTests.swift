@@ -28,17 +28,17 @@ struct OrderedCertificateTests {
 
     @Test("stored certificates are used at once without the CA, and challenges are served")
     func restart() async throws {
-        let folder = try PrivateDirectory()
-        defer { folder.remove() }
-        let key = try #require(SigningKey.make())
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        let key = try #require(SigningKey.generate())
         let nobody = try Backend.refusing()
         defer { nobody.stop() }
         let authority = "https://\(nobody.address)/dir"
-        _ = try folder.write("certificates-one.txt", kept(key, of: authority))
-        let backend = try Backend.answering()
+        _ = try directory.write("certificates-one.txt", kept(key, of: authority))
+        let backend = try Backend.responding()
         let yaml = """
             certificates: {authority: {url: "\(authority)"}}
-            node: {name: one, state_directory: \(folder.path)}
+            node: {name: one, state_directory: \(directory.path)}
             listeners:
               web: {address: "127.0.0.1:0", tls: {auto: [a.example, b.example]}, pool: main}
               plain:
@@ -59,8 +59,8 @@ struct OrderedCertificateTests {
             #expect(try Client(plain).exchange(Request.get("/")).status == 301)
             #expect(try Client(plain).exchange(Request.get("/")).status == 429)
             let token = "0123456789abcdef"
-            let answer = try Client(plain).exchange(Request.get("/.well-known/acme-challenge/\(token)"))
-            #expect(answer.status == 200 && answer.text == "\(token).\(ACMEAccountKey(key: key).thumbprint)")
+            let response = try Client(plain).exchange(Request.get("/.well-known/acme-challenge/\(token)"))
+            #expect(response.status == 200 && response.text == "\(token).\(ACMEAccountKey(key: key).thumbprint)")
         }
     }
 }

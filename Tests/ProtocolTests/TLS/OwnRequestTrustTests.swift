@@ -35,7 +35,7 @@ struct HTTPClientTrustTests {
         // A file may be replaced in steps, so the first check reports nothing.
         _ = await failure()
         #expect(try #require(await failure()).contains("changed certificates cannot be used: \(trusted)"))
-        #expect(client.takeRefusal() != nil && client.takeRefusal() == nil)
+        #expect(client.takeReloadError() != nil && client.takeReloadError() == nil)
 
         _ = try directory.write("trusted.pem", try PrivateDirectory.text(at: right.certificate))
         #expect(try await client.send(request).status == 200)

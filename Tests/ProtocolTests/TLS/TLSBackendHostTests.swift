@@ -19,9 +19,9 @@ struct TLSBackendHostTests {
 
     /// Requests a host from nginx and returns the status, connection number and SNI name.
     private func ask(_ client: Client, _ host: String) throws -> (status: Int, connection: Substring, name: Substring) {
-        let answer = try client.exchange("GET / HTTP/1.1\r\nHost: \(host)\r\n\r\n")
-        let parts = answer.text.split(separator: "|", omittingEmptySubsequences: false)
-        return (answer.status, parts[0], parts.count > 1 ? parts[1] : "")
+        let response = try client.exchange("GET / HTTP/1.1\r\nHost: \(host)\r\n\r\n")
+        let parts = response.text.split(separator: "|", omittingEmptySubsequences: false)
+        return (response.status, parts[0], parts.count > 1 ? parts[1] : "")
     }
 
     @Test(
@@ -41,15 +41,15 @@ struct TLSBackendHostTests {
             let client = try node.client()
             var connections: [String: Substring] = [:]
             for host in ["a.sites.example", "b.sites.example", "A.Sites.example:8443", "b.sites.example."] {
-                let answer = try ask(client, host)
-                #expect(answer.status == 200, "\(host)")
+                let response = try ask(client, host)
+                #expect(response.status == 200, "\(host)")
                 let site = String(host.lowercased().prefix(1))
-                #expect(answer.name == "\(site).sites.example")
+                #expect(response.name == "\(site).sites.example")
                 #expect(
-                    connections[site] == nil || connections[site] == answer.connection,
+                    connections[site] == nil || connections[site] == response.connection,
                     "a connection is kept by name"
                 )
-                connections[site] = answer.connection
+                connections[site] = response.connection
             }
             #expect(Set(connections.values).count == 2)
             // A third name evicts the least recently used connection.
@@ -75,13 +75,13 @@ struct TLSBackendHostTests {
         defer { server.stop() }
         let tls = "ca: \(authority.certificate), server_name: old.example"
         try await serve(yaml: yaml(server.address, tls: tls)) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
-            #expect(answer["proxy-status"]?.contains("error=tls_alert_received") == true, "\(answer)")
+            let response = try node.get()
+            #expect(response.status == 502)
+            #expect(response["proxy-status"]?.contains("error=tls_alert_received") == true, "\(response)")
         }
         try await serve(yaml: yaml(server.address, tls: "\(tls), ciphers: [AES128-GCM-SHA256]")) { node in
-            let answer = try node.get()
-            #expect(answer.status == 200)
+            let response = try node.get()
+            #expect(response.status == 200)
         }
     }
 }

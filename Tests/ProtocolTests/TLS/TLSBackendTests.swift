@@ -36,9 +36,9 @@ struct TLSBackendTests {
         try await secured("DNS:app.example") { backend, authority in
             let tls = "{ca: \(authority.certificate), server_name: app.example}"
             try await serve(yaml: yaml([backend.address], tls: tls)) { node in
-                let answers = try (0..<3).map { _ in try node.get() }
-                #expect(answers.allSatisfy { $0.status == 200 })
-                let parts = answers.map { $0.text.split(separator: "|").map(String.init) }
+                let responses = try (0..<3).map { _ in try node.get() }
+                #expect(responses.allSatisfy { $0.status == 200 })
+                let parts = responses.map { $0.text.split(separator: "|").map(String.init) }
                 #expect(Set(parts.map { $0.first }).count == 1, "one connection serves all: \(parts)")
                 #expect(parts.allSatisfy { $0.last == "app.example" })
                 #expect(try await node.admin("/v1/pools").text.contains(#""tls":"verified""#))
@@ -51,19 +51,19 @@ struct TLSBackendTests {
         try await secured("DNS:localhost") { backend, authority in
             let tls = "{ca: \(authority.certificate)}"
             try await serve(yaml: yaml(["localhost:\(backend.port)"], tls: tls)) { node in
-                let answer = try node.get()
-                #expect(answer.status == 200)
+                let response = try node.get()
+                #expect(response.status == 200)
             }
             try await serve(yaml: yaml([backend.address], tls: tls)) { node in
-                let answer = try node.get()
-                #expect(answer.status == 502)
-                #expect(answer["proxy-status"]?.contains("error=tls_certificate_error") == true)
+                let response = try node.get()
+                #expect(response.status == 502)
+                #expect(response["proxy-status"]?.contains("error=tls_certificate_error") == true)
             }
         }
         try await secured("IP:127.0.0.1") { backend, authority in
             try await serve(yaml: yaml([backend.address], tls: "{ca: \(authority.certificate)}")) { node in
-                let answer = try node.get()
-                #expect(answer.status == 200)
+                let response = try node.get()
+                #expect(response.status == 200)
             }
         }
     }
@@ -81,9 +81,9 @@ struct TLSBackendTests {
                 let bare = "{ca: \(authority.certificate)}"
                 for (address, tls) in [(backend.address, tls), ("localhost:\(backend.port)", bare)] {
                     try await serve(yaml: yaml([address], tls: tls)) { node in
-                        let answer = try node.get()
-                        #expect(answer.status == 502, "\(file) \(host) \(address)")
-                        #expect(answer["proxy-status"]?.contains("error=tls_certificate_error") == true)
+                        let response = try node.get()
+                        #expect(response.status == 502, "\(file) \(host) \(address)")
+                        #expect(response["proxy-status"]?.contains("error=tls_certificate_error") == true)
                     }
                 }
             }
@@ -98,8 +98,8 @@ struct TLSBackendTests {
             ] {
                 let tls = "{ca: \(authority.certificate), server_name: \(name)}"
                 try await serve(yaml: yaml([backend.address], tls: tls)) { node in
-                    let answer = try node.get()
-                    #expect(answer.status == status, "\(name)")
+                    let response = try node.get()
+                    #expect(response.status == status, "\(name)")
                 }
             }
         }
@@ -115,9 +115,9 @@ struct TLSBackendTests {
         defer { server.stop() }
         let tls = "{ca: \(authority.certificate), server_name: a.example}"
         try await serve(yaml: yaml([server.address], tls: tls)) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
-            #expect(answer["proxy-status"]?.contains("error=tls_alert_received") == true, "\(answer)")
+            let response = try node.get()
+            #expect(response.status == 502)
+            #expect(response["proxy-status"]?.contains("error=tls_alert_received") == true, "\(response)")
             try node.waitForWarning("requires a trusted client certificate")
         }
     }
@@ -132,9 +132,9 @@ struct TLSBackendTests {
                 "{ca: \(authority.certificate), server_name: other.example}",
             ] {
                 try await serve(yaml: yaml([backend.address], tls: tls)) { node in
-                    let answer = try node.get()
-                    #expect(answer.status == 502)
-                    #expect(answer["proxy-status"]?.contains("error=tls_certificate_error") == true, "\(answer)")
+                    let response = try node.get()
+                    #expect(response.status == 502)
+                    #expect(response["proxy-status"]?.contains("error=tls_certificate_error") == true, "\(response)")
                     let series = #"apus_errors_total{pool="main",reason="tls_certificate_error"}"#
                     #expect(try await node.metric(series) == 1)
                 }
@@ -154,8 +154,8 @@ struct TLSBackendTests {
     func withoutVerification() async throws {
         try await secured("DNS:other.example") { backend, _ in
             try await serve(yaml: yaml([backend.address], tls: "{verify: false}")) { node in
-                let answer = try node.get()
-                #expect(answer.status == 200)
+                let response = try node.get()
+                #expect(response.status == 200)
                 #expect(try await node.admin("/v1/pools").text.contains(#""tls":"unverified""#))
             }
         }
@@ -168,13 +168,13 @@ struct TLSBackendTests {
             let mine = try authority.issue("mine", "DNS:node.example")
             let tls = "ca: \(authority.certificate), server_name: app.example"
             try await serve(yaml: yaml([backend.address], tls: "{\(tls)}")) { node in
-                let answer = try node.get()
-                #expect(answer.status == 400)
+                let response = try node.get()
+                #expect(response.status == 400)
             }
             let shown = "{\(tls), certificate: \(mine.certificate), key: \(mine.key)}"
             try await serve(yaml: yaml([backend.address], tls: shown)) { node in
-                let answer = try node.get()
-                #expect(answer.status == 200 && answer.text.hasSuffix("|CN=mine"))
+                let response = try node.get()
+                #expect(response.status == 200 && response.text.hasSuffix("|CN=mine"))
                 let series =
                     #"apus_tls_certificate_expiry_timestamp_seconds{pool="main",certificate="\#(mine.certificate)"}"#
                 #expect(try await node.metric(series) > 1_700_000_000)
@@ -190,23 +190,23 @@ struct TLSBackendTests {
         }
         let tls = "{verify: false}"
         try await serve(yaml: yaml([plain.address], tls: tls), stopping: [plain]) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
-            #expect(answer["proxy-status"]?.contains("error=tls_protocol_error") == true)
+            let response = try node.get()
+            #expect(response.status == 502)
+            #expect(response["proxy-status"]?.contains("error=tls_protocol_error") == true)
         }
         let silent = try Backend { $0.waitForEnd() }
         let short = yaml([silent.address], tls: tls, "timeouts: {connect: 200ms}")
         try await serve(yaml: short, stopping: [silent]) { node in
-            let answer = try node.get()
-            #expect(answer.status == 504)
-            #expect(answer["proxy-status"]?.contains("error=connection_timeout") == true)
+            let response = try node.get()
+            #expect(response.status == 504)
+            #expect(response["proxy-status"]?.contains("error=connection_timeout") == true)
             try node.waitForWarning("handshake timed out")
             try silent.record.wait("the connection's end") { $0.ended.count == $0.connections }
         }
         let gone = try Backend { _ in }
         try await serve(yaml: yaml([gone.address], tls: tls), stopping: [gone]) { node in
-            let answer = try node.get()
-            #expect(answer.status == 502)
+            let response = try node.get()
+            #expect(response.status == 502)
             try node.waitForWarning("connection closed during the handshake")
         }
     }
@@ -246,10 +246,10 @@ struct TLSBackendTests {
             #expect(whole.status == 200 && whole.body.count == size)
             let client = try Client(node.endpoint, receiveBuffer: 1 << 16)
             try client.send(Request.get("/large"))
-            var answer = try #require(try client.stream.readHead())
-            #expect(answer.status == 200)
+            var response = try #require(try client.stream.readHead())
+            #expect(response.status == 200)
             server.stop()
-            #expect(throws: WireError.truncated) { try client.stream.readBody(of: &answer) }
+            #expect(throws: WireError.truncated) { try client.stream.readBody(of: &response) }
         }
     }
 }

@@ -14,7 +14,7 @@ struct TLSChoiceTests {
         let rsa = try authority.issue("rsa", "DNS:a.example", key: ["rsa:2048"])
         for order in [[ecdsa, rsa], [rsa, ecdsa]] {
             let list = order.map(\.yaml).joined(separator: ", ")
-            try await serve(.answering(), listener: "tls: {certificates: [\(list)]}") { node in
+            try await serve(.responding(), listener: "tls: {certificates: [\(list)]}") { node in
                 let port = node.port
                 let old = ["-tls1_2", "-cipher"]
                 let clients = [
@@ -36,7 +36,7 @@ struct TLSChoiceTests {
         defer { authority.remove() }
         let list = [try authority.issue("a", "DNS:a.example"), try authority.issue("b", "DNS:b.example")]
             .map(\.yaml).joined(separator: ", ")
-        try await serve(.answering(), listener: "tls: {certificates: [\(list)]}", rest: admin) { node in
+        try await serve(.responding(), listener: "tls: {certificates: [\(list)]}", rest: admin) { node in
             let half = try node.client()
             half.finish()
             #expect((try? half.hasEnded()) != false)
@@ -50,7 +50,7 @@ struct TLSChoiceTests {
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let listener = "protocol: tcp\ntls: {certificates: [\(issued.yaml)], alpn: [postgresql, h2]}"
-        try await serve(.answering(), listener: listener, rest: admin) { node in
+        try await serve(.responding(), listener: listener, rest: admin) { node in
             let agreed = try OpenSSLClient.report(node.port, "-alpn", "h2,postgresql")
             #expect(agreed.contains("ALPN protocol: postgresql"))
             #expect(try OpenSSLClient.report(node.port).contains("No ALPN negotiated"))
@@ -68,7 +68,7 @@ struct TLSChoiceTests {
         let list = [try authority.issue("a", "DNS:a.example"), try authority.issue("b", "DNS:b.example")]
             .map(\.yaml).joined(separator: ", ")
         func statuses(_ more: String) async throws -> [String] {
-            try await serve(.answering(), listener: "tls: {certificates: [\(list)]}\(more)") { node in
+            try await serve(.responding(), listener: "tls: {certificates: [\(list)]}\(more)") { node in
                 try [("--http2", "a"), ("--http2", "b"), ("--http2", "c"), ("--http1.1", "b")].map { version, host in
                     try curl(
                         authority,

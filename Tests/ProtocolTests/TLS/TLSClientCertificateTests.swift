@@ -33,7 +33,7 @@ struct TLSClientCertificateTests {
 
     @Test("a client's certificate names are forwarded and replace a spoofed header")
     func shown() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: "required") { node, _, mine in
             for version in ["-tls1_2", "-tls1_3"] {
                 let client = try OpenSSLClient(node.port, mine + [version])
@@ -62,21 +62,21 @@ struct TLSClientCertificateTests {
         ]
     )
     func attributes(subject: String) async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: "required") { node, authority, _ in
             let mine = try authority.issue("other", "", subject: subject)
             let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try client.get().status == 200)
             let value = backend.requests.first?["x-forwarded-client-cert"] ?? ""
             let words = ["openssl", "x509", "-in", mine.certificate, "-noout", "-subject", "-nameopt", "RFC2253"]
-            let expected = try ExternalProgram(words: words).end().text.dropFirst("subject=".count).split(separator: "\n").first
+            let expected = try ExternalProgram(command: words).waitForExit().text.dropFirst("subject=".count).split(separator: "\n").first
             #expect(value.hasSuffix(#";Subject="\#(try #require(expected))";URI="#), "\(value)")
         }
     }
 
     @Test("an attribute unknown to Envoy is written as an OID and hexadecimal bytes")
     func unnamed() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: "required") { node, authority, _ in
             let mine = try authority.issue("other", "", subject: "/organizationIdentifier=id/CN=one")
             let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
@@ -88,22 +88,22 @@ struct TLSClientCertificateTests {
 
     @Test("a session is not resumed after its client certificate expires")
     func expired() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: "required") { node, authority, _ in
             let session = "\(authority.directory.path)/session"
             let mine = try authority.issue("short", seconds: 8)
             let words = ["-cert", mine.certificate, "-key", mine.key]
             let first = try OpenSSLClient(node.port, words + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
-            _ = try first.peer.end()
+            _ = try first.peer.waitForExit()
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             var count = 1
             while true {
                 try #require(ContinuousClock.now < deadline, "sessions go on")
                 let next = try OpenSSLClient(node.port, ["-sess_in", session])
                 try? next.send(Request.get())
-                guard let answer = try? next.response() else { break }
-                #expect(answer.status == 200)
+                guard let response = try? next.response() else { break }
+                #expect(response.status == 200)
                 count += 1
             }
             #expect(backend.requests.count == count)
@@ -116,12 +116,12 @@ struct TLSClientCertificateTests {
 
     @Test("a resumed session keeps its client certificate")
     func resumed() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: "required") { node, authority, mine in
             let session = "\(authority.directory.path)/session"
             let first = try OpenSSLClient(node.port, mine + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
-            _ = try first.peer.end()
+            _ = try first.peer.waitForExit()
             let second = try OpenSSLClient(node.port, ["-sess_in", session])
             #expect(try second.get().status == 200)
             let values = backend.requests.map { $0["x-forwarded-client-cert"] }
@@ -132,14 +132,14 @@ struct TLSClientCertificateTests {
     @Test("a client without a certificate is rejected only if one is required")
     func none() async throws {
         let failures = #"apus_tls_handshake_failures_total{listener="web",reason="client_certificate"}"#
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: "required") { node, _, _ in
             let client = try OpenSSLClient(node.port)
             try? client.send(Request.get())
             #expect((try? client.response()) == nil)
             try await node.until(failures, is: 1)
         }
-        let other = try Backend.answering()
+        let other = try Backend.responding()
         try await asking(other, mode: "optional") { node, _, mine in
             let without = try OpenSSLClient(node.port)
             #expect(try without.exchange(Request.get("/", spoofed)).status == 200)
@@ -156,7 +156,7 @@ struct TLSClientCertificateTests {
         let stranger = try OpenSSLTestCA("Stranger")
         defer { stranger.remove() }
         let theirs = try stranger.issue("theirs", "DNS:client.example")
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await asking(backend, mode: mode) { node, _, _ in
             let client = try OpenSSLClient(node.port, ["-cert", theirs.certificate, "-key", theirs.key])
             try? client.send(Request.get())
@@ -171,7 +171,7 @@ struct TLSClientCertificateTests {
 
     @Test("a spoofed certificate header is removed without TLS too")
     func plain() async throws {
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend) { node in
             _ = try node.exchange(Request.get("/", spoofed))
             #expect(backend.requests.first.map { $0["x-forwarded-client-cert"] == nil } == true)

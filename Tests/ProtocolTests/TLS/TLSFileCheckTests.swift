@@ -25,7 +25,7 @@ struct TLSFileValidatorTests {
         try issued { authority, issued in
             #expect(problems(.certificate(issued.certificate)) == [])
             #expect(problems(.key(issued.key, certificate: issued.certificate)) == [])
-            #expect(problems(.authorities(authority.certificate)) == [])
+            #expect(problems(.caFile(authority.certificate)) == [])
         }
     }
 
@@ -38,7 +38,7 @@ struct TLSFileValidatorTests {
                 #expect(found.first?.message.hasPrefix("\(issued.certificate): \(words)20") == true, "\(found)")
                 #expect(problems(.certificate(issued.certificate), strict: false, days: days).first?.isWarning == true)
             }
-            #expect(problems(.authorities(authority.certificate), days: 11).first?.isWarning == true)
+            #expect(problems(.caFile(authority.certificate), days: 11).first?.isWarning == true)
         }
     }
 
@@ -68,8 +68,8 @@ struct TLSFileValidatorTests {
             #expect(stranger.count == 1 && stranger.first?.isWarning == true)
             #expect(stranger.first?.message.contains("2 (Another) did not issue the one before it") == true)
             let bundle = try authority.directory.write("bundle", mine + theirs)
-            #expect(problems(.authorities(bundle)) == [])
-            let old = problems(.authorities(bundle), days: 11)
+            #expect(problems(.caFile(bundle)) == [])
+            let old = problems(.caFile(bundle), days: 11)
             #expect(old.count == 2 && old.allSatisfy { $0.isWarning })
         }
     }
@@ -79,7 +79,7 @@ struct TLSFileValidatorTests {
         try issued { authority, issued in
             let none = "\(authority.directory.path)/none"
             for file in [
-                ConfiguredFile.certificate(none), .key(none, certificate: issued.certificate), .authorities(none),
+                ConfiguredFile.certificate(none), .key(none, certificate: issued.certificate), .caFile(none),
             ] {
                 #expect(
                     problems(file)
@@ -89,17 +89,17 @@ struct TLSFileValidatorTests {
             #expect(problems(.certificate(issued.key)).first?.message.contains("contains no PEM certificate") == true)
             let mixedUp = problems(.key(issued.certificate, certificate: issued.certificate))
             #expect(mixedUp.first?.message.contains("contains no readable PEM private key") == true)
-            let folder = problems(.certificate(authority.directory.path))
-            #expect(folder.first?.message.hasSuffix("is not a regular file; check the path") == true)
+            let directory = problems(.certificate(authority.directory.path))
+            #expect(directory.first?.message.hasSuffix("is not a regular file; check the path") == true)
             let pipe = "\(authority.directory.path)/pipe"
             try #require(mkfifo(pipe, 0o600) == 0)
             for path in [pipe, "/dev/zero"] {
-                for file in [ConfiguredFile.certificate(path), .key(path, certificate: path), .authorities(path)] {
+                for file in [ConfiguredFile.certificate(path), .key(path, certificate: path), .caFile(path)] {
                     #expect(problems(file) == [FileProblem("\(path): is not a regular file; check the path")])
                 }
             }
             let sealed = "\(authority.directory.path)/sealed.key"
-            _ = try ExternalProgram("openssl", "ec", "-in", issued.key, "-out", sealed, "-aes256", "-passout", "pass:secret").end()
+            _ = try ExternalProgram("openssl", "ec", "-in", issued.key, "-out", sealed, "-aes256", "-passout", "pass:secret").waitForExit()
             let locked = problems(.key(sealed, certificate: issued.certificate))
             #expect(locked.first?.message.hasSuffix("use one without a passphrase") == true)
             let large = try authority.directory.write("large", String(repeating: "x", count: 2 << 20))

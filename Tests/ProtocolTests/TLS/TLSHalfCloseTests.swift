@@ -54,16 +54,16 @@ struct TLSHalfCloseTests {
         let body = String(repeating: "x", count: 1 << 20)
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok(body))
             }
         }
         try await serve(backend, listener: "protocol: \(`protocol`)\ntls: {certificates: [\(issued.yaml)]}") { node in
             let port = node.port
-            async let answer = exchange(Request.with("POST", body: "question"), with: port, orderly: orderly)
+            async let response = exchange(Request.with("POST", body: "question"), with: port, orderly: orderly)
             try backend.record.wait("the request") { $0.requests.count == 1 }
             gate.open()
-            let text = try await answer
+            let text = try await response
             #expect(text.hasPrefix("HTTP/1.1 200 OK\r\n") && text.hasSuffix(body))
         }
     }
@@ -75,7 +75,7 @@ struct TLSHalfCloseTests {
         let issued = try authority.issue("a", "DNS:a.example")
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try connection.send(WebSocket.answer(to: request))
+            try connection.send(WebSocket.response(to: request))
             try connection.send(connection.stream.readToEnd() + Array(repeating: 120, count: 1 << 20))
         }
         try await serve(backend, listener: "tls: {certificates: [\(issued.yaml)]}") { node in

@@ -16,7 +16,7 @@ struct TLSHandshakeTests {
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]\(more)}"
-        try await serve(.answering(), listener: listener, rest: admin, body)
+        try await serve(.responding(), listener: listener, rest: admin, body)
     }
 
     @Test("a plaintext request is redirected to HTTPS and affects only its connection")
@@ -27,10 +27,10 @@ struct TLSHandshakeTests {
             let plain = try node.client()
             try plain.send("GET /a%20b?c=1 HTTP/1.1\r\nHost: a.example:8443\r\n")
             try plain.send("Accept: */*\r\n\r\nmore")
-            let answer = String(decoding: try plain.stream.readToEnd(), as: UTF8.self)
+            let response = String(decoding: try plain.stream.readToEnd(), as: UTF8.self)
             #expect(
-                answer.hasPrefix("HTTP/1.1 307 ")
-                    && answer.contains("\r\nLocation: https://a.example:8443/a%20b?c=1\r\n")
+                response.hasPrefix("HTTP/1.1 307 ")
+                    && response.contains("\r\nLocation: https://a.example:8443/a%20b?c=1\r\n")
             )
             let probe = try node.exchange("GET / HTTP/1.0\r\n\r\n")
             #expect(probe.status == 400 && probe.text.contains("https"))
@@ -94,12 +94,12 @@ struct TLSHandshakeTests {
     }
 
     @Test("a client that rejects the certificate is counted")
-    func refusal() async throws {
+    func rejection() async throws {
         try await secured { node in
             let authority = try OpenSSLTestCA("Another")
             defer { authority.remove() }
             // With TLS 1.3, curl sends its alert unencrypted, so the server does not recognize it as an alert.
-            let answer = try curl(
+            let response = try curl(
                 authority,
                 "--tls-max",
                 "1.2",
@@ -107,7 +107,7 @@ struct TLSHandshakeTests {
                 "a.example:\(node.port):127.0.0.1",
                 "https://a.example:\(node.port)/"
             )
-            #expect(answer.status == 60)
+            #expect(response.status == 60)
             try await node.until(failures("alert_received"), is: 1)
         }
     }

@@ -16,7 +16,7 @@ struct TLSIntermediateTests {
     /// Returns a certificate chained with that of its CA.
     private func chained(_ issued: OpenSSLTestCA.Issued, _ authority: OpenSSLTestCA) throws -> OpenSSLTestCA.Issued {
         let texts = try [issued.certificate, authority.certificate].map { path in
-            String(decoding: try FileContents(path: path, sizeMax: 1 << 20, isRegular: true).bytes, as: UTF8.self)
+            String(decoding: try FileContents(path: path, maxSize: 1 << 20, isRegular: true).bytes, as: UTF8.self)
         }
         return OpenSSLTestCA.Issued(
             certificate: try authority.directory.write("chain.pem", texts.joined()),
@@ -37,21 +37,21 @@ struct TLSIntermediateTests {
                   client_certificates: {ca: \(trusted.certificate), mode: \(mode)}
                 """
             let good = try trusted.issue("good", "")
-            try await serve(.answering(), listener: listener) { node in
+            try await serve(.responding(), listener: listener) { node in
                 for version in ["-tls1_2", "-tls1_3"] {
-                    func answer(_ shown: OpenSSLTestCA.Issued, _ more: [String] = []) throws -> Int {
+                    func response(_ shown: OpenSSLTestCA.Issued, _ more: [String] = []) throws -> Int {
                         let words = [version, "-cert", shown.certificate, "-key", shown.key] + more
                         return try OpenSSLClient(node.port, words).get().status
                     }
-                    #expect(try answer(good) == 200)
-                    #expect(try answer(good, ["-cert_chain", trusted.certificate]) == 200)
+                    #expect(try response(good) == 200)
+                    #expect(try response(good, ["-cert_chain", trusted.certificate]) == 200)
                     let stranger = try other.issue("stranger", "")
                     let server = try trusted.issue("server", "", usage: "serverAuth")
                     let late = try trusted.issue("late", seconds: -60)
                     for bad in [stranger, server, late] {
-                        #expect(throws: (any Error).self, "\(bad.certificate)") { try answer(bad) }
+                        #expect(throws: (any Error).self, "\(bad.certificate)") { try response(bad) }
                     }
-                    #expect(throws: (any Error).self) { try answer(stranger, ["-cert_chain", other.certificate]) }
+                    #expect(throws: (any Error).self) { try response(stranger, ["-cert_chain", other.certificate]) }
                 }
             }
         }
@@ -69,7 +69,7 @@ struct TLSIntermediateTests {
               certificates: [\(own.yaml)]
               client_certificates: {ca: \(root.certificate), verify_depth: \(depth)}
             """
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             func status(_ shown: OpenSSLTestCA.Issued, above: OpenSSLTestCA) -> Int? {
                 let words = ["-cert", shown.certificate, "-key", shown.key, "-cert_chain", above.certificate]
                 return try? OpenSSLClient(node.port, words).get().status
@@ -104,8 +104,8 @@ struct TLSIntermediateTests {
                     pools: {main: {backends: ["\(backend.address)"], tls: \(tls)}}
                     """
                 try await serve(yaml: yaml) { node in
-                    let answer = try node.get()
-                    #expect(answer.status == status, "\(names) for \(name)")
+                    let response = try node.get()
+                    #expect(response.status == status, "\(names) for \(name)")
                 }
             }
         }

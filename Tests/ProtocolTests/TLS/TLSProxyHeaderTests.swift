@@ -29,7 +29,7 @@ struct TLSProxyHeaderTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(RawResponse.ok("secret"))
+        let backend = try Backend.responding(RawResponse.ok("secret"))
         let listener = """
             accept_proxy: [127.0.0.2]
             tls: {certificates: [\(issued.yaml)], handshakes: {limit: 1, timeout: 1s}}
@@ -42,7 +42,7 @@ struct TLSProxyHeaderTests {
             let silent = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
             // Other clients' handshakes do not evict the waiting connection.
             for _ in 0..<2 {
-                let answer = try curl(
+                let response = try curl(
                     authority,
                     "--haproxy-protocol",
                     "--interface",
@@ -51,7 +51,7 @@ struct TLSProxyHeaderTests {
                     "a.example:\(node.port):127.0.0.1",
                     "https://a.example:\(node.port)/x"
                 )
-                #expect(answer.status == 0 && answer.text == "secret", "\(answer)")
+                #expect(response.status == 0 && response.text == "secret", "\(response)")
             }
             #expect(backend.requests.last?["x-forwarded-proto"] == "https")
             let other = try OpenSSLClient(node.port)
@@ -97,7 +97,7 @@ struct TLSProxyHeaderTests {
         let isAnnounced = !more.isEmpty
         let shadow = try NginxTLSBackend(issued, isAnnounced ? Self.who : "", listen: isAnnounced ? "proxy_protocol" : "")
         defer { shadow.stop() }
-        let main = try Backend.answering()
+        let main = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", routes: [{mirror: {pool: shadow}, pool: main}]}
@@ -124,7 +124,7 @@ struct TLSProxyHeaderTests {
             headers.update { $0.append(String(line.split(separator: " ")[2])) }
             while try connection.request() != nil { try connection.send(RawResponse.ok()) }
         }
-        let main = try Backend.answering()
+        let main = try Backend.responding()
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", routes: [{mirror: {pool: shadow}, pool: main}]}

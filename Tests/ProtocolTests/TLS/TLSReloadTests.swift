@@ -16,11 +16,11 @@ struct TLSReloadTests {
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
             _ = try authority.issue("one", "DNS:a.example", subject: "/CN=two")
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             #expect(try OpenSSLClient.certificate(node.port, name: "a.example") == "two")
             #expect(try client.get().status == 200)
         }
@@ -32,7 +32,7 @@ struct TLSReloadTests {
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
-        try await serve(.answering(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
+        try await serve(.responding(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
             let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
             #expect(try await node.metric(expiry + issued.certificate + "\"}") > 1_700_000_000)
@@ -50,7 +50,7 @@ struct TLSReloadTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         func yaml(_ tls: String) -> String {
             """
             listeners:
@@ -79,9 +79,9 @@ struct TLSReloadTests {
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             _ = try authority.directory.write("one.pem", "nonsense")
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             let client = try OpenSSLClient(node.port, ["-CAfile", authority.certificate, "-verify_return_error"])
             #expect(try client.get().status == 200)
         }
@@ -95,7 +95,7 @@ struct TLSReloadTests {
             two.remove()
         }
         var configured = Pool.TLS.defaults
-        configured.authorities = one.certificate
+        configured.caFile = one.certificate
         let tls = try BackendTLS(configured)
         let context = tls.context
         let same = try tls.read()
@@ -115,7 +115,7 @@ struct TLSReloadTests {
         let tls = try ListenerTLS(
             Listener.TLS(
                 certificates: [files],
-                minimum: .version12,
+                minimumVersion: .version12,
                 ciphers: TLSCiphers.intermediate,
                 handshakes: .defaults
             )
@@ -125,7 +125,7 @@ struct TLSReloadTests {
         let whole = try authority.directory.text(of: "one.pem")
         _ = try authority.directory.write("one.pem", String(whole.prefix(200)))
         #expect(tls.refresh() == .none)
-        guard case .refused(let reason) = tls.refresh() else {
+        guard case .rejected(let reason) = tls.refresh() else {
             Issue.record("nobody is told")
             return
         }
@@ -134,14 +134,14 @@ struct TLSReloadTests {
         #expect(tls.snapshot.context === context)
         // The same certificate again: sessions stay valid.
         _ = try authority.directory.write("one.pem", whole)
-        #expect(tls.refresh() == .taken)
+        #expect(tls.refresh() == .reloaded)
         #expect(tls.snapshot.context === context)
         // Replace the key and then the certificate, with a check in between.
         let two = try authority.issue("two", "DNS:a.example")
         rename(two.key, one.key)
         #expect(tls.refresh() == .none)
         rename(two.certificate, one.certificate)
-        #expect(tls.refresh() == .taken)
+        #expect(tls.refresh() == .reloaded)
         #expect(tls.snapshot.context !== context)
         #expect(tls.refresh() == .none)
     }

@@ -29,12 +29,12 @@ struct TLSRevocationTests {
               certificates: [\(issued.yaml)]
               client_certificates: {ca: \(authority.certificate), crl: \(try authority.revoke())}
             """
-        try await serve(.answering(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
+        try await serve(.responding(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
             func words(_ who: OpenSSLTestCA.Issued) -> [String] { ["-cert", who.certificate, "-key", who.key] }
             let session = "\(authority.directory.path)/session"
             let first = try OpenSSLClient(node.port, words(bad) + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
-            _ = try first.peer.end()
+            _ = try first.peer.waitForExit()
             let kept = try OpenSSLClient(node.port, words(bad))
             #expect(try kept.get()["connection"] != "close")
             _ = try authority.revoke([bad])
@@ -54,31 +54,31 @@ struct TLSRevocationTests {
     }
 
     @Test("a CRL problem that rejects clients is logged at once and then hourly")
-    func refusals() throws {
+    func rejections() throws {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let own = try authority.issue("a", "DNS:a.example")
         var configured = Listener.TLS(
             certificates: [CertificateFiles(certificate: own.certificate, key: own.key)],
-            minimum: .version12,
+            minimumVersion: .version12,
             ciphers: TLSCiphers.intermediate,
             handshakes: .defaults
         )
         let list = try authority.revoke()
-        configured.clientCertificates = .init(authorities: authority.certificate, revocations: list, areRequired: true)
+        configured.clientCertificates = .init(caFile: authority.certificate, crlFile: list, areRequired: true)
         let (now, hour) = (Int(time(nil)), 3_600)
         let tls = try ListenerTLS(configured)
-        #expect(tls.untoldRefusals(at: now) == [])
-        let told = tls.untoldRefusals(at: now + 2 * hour)
+        #expect(tls.unloggedRejections(at: now) == [])
+        let told = tls.unloggedRejections(at: now + 2 * hour)
         #expect(told.count == 1)
         #expect(told.first?.hasPrefix("\(list): the CRL of CN=Test Authority expired on 2") == true, "\(told)")
-        #expect(tls.untoldRefusals(at: now + 3 * hour - 1) == [])
-        #expect(tls.untoldRefusals(at: now + 3 * hour) == told)
+        #expect(tls.unloggedRejections(at: now + 3 * hour - 1) == [])
+        #expect(tls.unloggedRejections(at: now + 3 * hour) == told)
         // A reload reports the problem itself.
         let next = try ListenerTLS(configured, previous: tls)
-        #expect(next.untoldRefusals(at: now + 3 * hour) == [])
-        #expect(next.untoldRefusals(at: now) == [])
-        #expect(next.untoldRefusals(at: now + 3 * hour) == told)
+        #expect(next.unloggedRejections(at: now + 3 * hour) == [])
+        #expect(next.unloggedRejections(at: now) == [])
+        #expect(next.unloggedRejections(at: now + 3 * hour) == told)
     }
 
     @Test("validation reports CAs without a valid CRL, and invalid CRL files")
@@ -90,7 +90,7 @@ struct TLSRevocationTests {
         }
         func problems(_ path: String, of file: String, days: Int = 0) -> [FileProblem] {
             let now = Int(time(nil)) + days * 86_400
-            return TLSFileValidator.problems(of: .revocations(path, authorities: file), now: now, isStrict: true)
+            return TLSFileValidator.problems(of: .crlFile(path, caFile: file), now: now, isStrict: true)
         }
         let list = try authority.revoke()
         #expect(problems(list, of: authority.certificate) == [])

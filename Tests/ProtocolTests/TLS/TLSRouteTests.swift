@@ -16,7 +16,7 @@ struct TLSRouteTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(
+        let backend = try Backend.responding(
             "HTTP/1.1 200 OK\r\nStrict-Transport-Security: max-age=1\r\nContent-Length: 0\r\n\r\n"
         )
         let keys = "tls: {certificates: [\(issued.yaml)]\(tls)}\(listener)"
@@ -44,7 +44,7 @@ struct TLSRouteTests {
     @Test("a client's scheme comes from a trusted proxy, or else from its connection")
     func trustedProxy() async throws {
         let routes = ["{redirect: {scheme: https}}", "{match: {path: /old}, redirect: {path: /new}}", "{pool: main}"]
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let listener = "trusted_proxies: [127.0.0.2]"
         try await serve(routes: routes, pools: ["main": backend], listener: listener) { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
@@ -99,7 +99,7 @@ struct TLSRouteTests {
     @Test("a trusted proxy's certificate header is forwarded only if the listener requests no certificate")
     func clientCertificate() async throws {
         let said = "X-Forwarded-Client-Cert: Hash=1"
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.2]") { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
             _ = try proxy.get("/", said)
@@ -123,7 +123,7 @@ struct TLSRouteTests {
         defer { authority.remove() }
         let own = try authority.issue("a", "DNS:a.example,URI:spiffe://example/web")
         let mine = try authority.issue("client", "")
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         let route = "{request_headers: {set: {x-subject: \"${certificate_subject}\"}}, pool: main}"
         let asks = "client_certificates: {ca: \(authority.certificate), mode: required}"
         let listener = "tls: {certificates: [\(own.yaml)], \(asks)}"

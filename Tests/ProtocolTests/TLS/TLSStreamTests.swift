@@ -26,11 +26,11 @@ struct TLSStreamTests {
         status: CInt, text: String
     ) {
         try ExternalProgram(
-            words: [
+            command: [
                 "curl", "--silent", "--show-error", "--max-time", "20", "--cacert", authority.certificate, "--resolve",
                 "a.example:\(node.port):127.0.0.1", "https://a.example:\(node.port)/",
             ] + more
-        ).end()
+        ).waitForExit()
     }
 
     @Test("large bodies go both ways whole")
@@ -44,9 +44,9 @@ struct TLSStreamTests {
         try await secured(backend) { node, authority in
             let file = try authority.directory.write("body", body)
             let got = "\(authority.directory.path)/got"
-            let answer = try fetch(node, authority, "--data-binary", "@\(file)", "--output", got)
-            #expect(answer.status == 0, "\(answer.text)")
-            #expect(try ExternalProgram("cmp", file, got).end().status == 0)
+            let response = try fetch(node, authority, "--data-binary", "@\(file)", "--output", got)
+            #expect(response.status == 0, "\(response.text)")
+            #expect(try ExternalProgram("cmp", file, got).waitForExit().status == 0)
         }
     }
 
@@ -121,14 +121,14 @@ struct TLSStreamTests {
 
     @Test("the node sends close_notify when it closes a connection")
     func orderlyEnd() async throws {
-        try await secured(.answering(), listener: "timeouts: {idle: 200ms}") { node, _ in
+        try await secured(.responding(), listener: "timeouts: {idle: 200ms}") { node, _ in
             // Without close_notify, openssl reports an unexpected EOF and exits with 1.
             let asked = try OpenSSLClient(node.port)
             #expect(try asked.exchange(Request.get("/", "Connection: close")).status == 200)
-            #expect(try asked.peer.end().status == 0)
+            #expect(try asked.peer.waitForExit().status == 0)
             let idle = try OpenSSLClient(node.port)
             #expect(try idle.get().status == 200)
-            #expect(try idle.peer.end().status == 0)
+            #expect(try idle.peer.waitForExit().status == 0)
         }
     }
 
@@ -137,7 +137,7 @@ struct TLSStreamTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.pass()
+                try gate.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -145,10 +145,10 @@ struct TLSStreamTests {
             let busy = try OpenSSLClient(node.port)
             try busy.send(Request.get())
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            await node.beginEnd()
+            await node.beginShutdown()
             gate.open()
             #expect(try busy.response().status == 200)
-            #expect(try busy.peer.end().status == 0)
+            #expect(try busy.peer.waitForExit().status == 0)
             try node.untilEnded()
         }
     }

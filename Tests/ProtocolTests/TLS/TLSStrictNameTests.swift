@@ -20,7 +20,7 @@ struct TLSStrictNameTests {
         ]
         let list = issued.prefix(certificates).map(\.yaml).joined(separator: ", ")
         let admin = #"admin: {address: "127.0.0.1:0"}"#
-        try await serve(.answering(), listener: "tls: {strict_sni: true, certificates: [\(list)]}", rest: admin) {
+        try await serve(.responding(), listener: "tls: {strict_sni: true, certificates: [\(list)]}", rest: admin) {
             node in
             #expect(try OpenSSLClient.certificate(node.port, name: "A.example") == "a")
             #expect(try OpenSSLClient.certificate(node.port, name: "x.a.example") == "a")
@@ -37,7 +37,7 @@ struct TLSStrictNameTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("address", "DNS:a.example,IP:127.0.0.1")
-        try await serve(.answering(), listener: "tls: {strict_sni: true, certificates: [\(issued.yaml)]}") { node in
+        try await serve(.responding(), listener: "tls: {strict_sni: true, certificates: [\(issued.yaml)]}") { node in
             let name = try OpenSSLClient.certificate(node.port, name: nil)
             #expect(name == "address")
         }

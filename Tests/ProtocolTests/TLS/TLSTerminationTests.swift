@@ -9,16 +9,16 @@ struct TLSTerminationTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(RawResponse.ok("secret"))
+        let backend = try Backend.responding(RawResponse.ok("secret"))
         try await serve(backend, listener: "tls: {certificates: [\(issued.yaml)]}") { node in
             let port = node.port
-            let answer = try curl(
+            let response = try curl(
                 authority,
                 "--resolve",
                 "a.example:\(port):127.0.0.1",
                 "https://a.example:\(port)/x"
             )
-            #expect(answer.status == 0 && answer.text == "secret", "\(answer)")
+            #expect(response.status == 0 && response.text == "secret", "\(response)")
             #expect(backend.requests.first?["x-forwarded-proto"] == "https")
             #expect(backend.requests.first?["x-forwarded-client-cert"] == nil)
         }
@@ -31,7 +31,7 @@ struct TLSTerminationTests {
         let issued = try authority.issue("a", "DNS:a.example")
         func yaml(_ more: String) -> String { "tls: {certificates: [\(issued.yaml)]\(more)}" }
         let admin = #"admin: {address: "127.0.0.1:0"}"#
-        try await serve(.answering(), listener: yaml(""), rest: admin) { node in
+        try await serve(.responding(), listener: yaml(""), rest: admin) { node in
             for version in ["-tls1_2", "-tls1_3"] {
                 let client = try OpenSSLClient(
                     node.port,
@@ -48,7 +48,7 @@ struct TLSTerminationTests {
             )
             #expect(try await node.metric(#"apus_tls_handshakes_total{listener="web"}"#) == 3)
         }
-        try await serve(.answering(), listener: yaml(", minimum_version: 1.3")) { node in
+        try await serve(.responding(), listener: yaml(", minimum_version: 1.3")) { node in
             let older = try OpenSSLClient.report(node.port, "-tls1_2")
             #expect(older.contains("Cipher is (NONE)"))
             let newer = try OpenSSLClient.report(node.port)
@@ -62,7 +62,7 @@ struct TLSTerminationTests {
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)], ciphers: [ECDHE-ECDSA-AES256-SHA]}"
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             #expect(try OpenSSLClient.report(node.port, "-tls1_2").contains("Cipher is ECDHE-ECDSA-AES256-SHA\n"))
             let other = try OpenSSLClient.report(node.port, "-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256")
             #expect(other.contains("Cipher is (NONE)"))
@@ -77,7 +77,7 @@ struct TLSTerminationTests {
         let wild = try authority.issue("wild", "DNS:*.b.example")
         let exact = try authority.issue("exact", "DNS:x.b.example")
         let listener = "tls: {certificates: [\(first.yaml), \(wild.yaml), \(exact.yaml)]}"
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             let expected: [(name: String?, certificate: String)] = [
                 ("first.example", "first"), ("www.first.example", "first"), ("y.b.example", "wild"),
                 ("Y.B.example", "wild"), ("x.b.example", "exact"), ("z.y.b.example", "first"), ("b.example", "first"),
@@ -99,7 +99,7 @@ struct TLSTerminationTests {
         let issued = try authority.issue("a", "DNS:a.example")
         let directory = authority.directory
         let both = try directory.write("both.pem", directory.text(of: "a.key") + directory.text(of: "a.pem"))
-        try await serve(.answering(), listener: "tls: {certificates: [\(both), \(issued.yaml)]}") { node in
+        try await serve(.responding(), listener: "tls: {certificates: [\(both), \(issued.yaml)]}") { node in
             let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
         }
@@ -113,15 +113,15 @@ struct TLSTerminationTests {
         let other = try authority.issue("b", "DNS:b.example")
         let session = "\(authority.directory.path)/session"
         let listener = "tls: {certificates: [\(issued.yaml), \(other.yaml)]}"
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             // TLS 1.3 tickets follow the handshake, so wait for a response.
             let first = try OpenSSLClient(node.port, name: "b.example", [version, "-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
-            _ = try first.peer.end()
+            _ = try first.peer.waitForExit()
             let again = try OpenSSLClient.report(node.port, name: "b.example", version, "-sess_in", session)
             #expect(again.contains("Reused, TLS"))
             // A reload without TLS changes keeps sessions valid.
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             let later = try OpenSSLClient.report(node.port, name: "b.example", version, "-sess_in", session)
             #expect(later.contains("Reused, TLS"))
         }
@@ -132,7 +132,7 @@ struct TLSTerminationTests {
         let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(RawResponse.ok("ok", "strict-transport-security: max-age=1"))
+        let backend = try Backend.responding(RawResponse.ok("ok", "strict-transport-security: max-age=1"))
         let yaml = """
             listeners:
               web:

@@ -34,7 +34,7 @@ struct TLSTrustTests {
         let trust = try Trust()
         defer { trust.remove() }
         let (authority, issued, mine) = (trust.authority, trust.issued, trust.mine)
-        let backend = try Backend.answering()
+        let backend = try Backend.responding()
         func yaml(_ more: String) -> String {
             """
             listeners:
@@ -44,9 +44,9 @@ struct TLSTrustTests {
             """
         }
         func isLast(_ client: OpenSSLClient) throws -> Bool {
-            let answer = try client.get()
-            #expect(answer.status == 200)
-            return answer["connection"] == "close"
+            let response = try client.get()
+            #expect(response.status == 200)
+            return response["connection"] == "close"
         }
         try await serve(yaml: yaml(""), stopping: [backend]) { node in
             let first = try OpenSSLClient(node.port)
@@ -60,10 +60,10 @@ struct TLSTrustTests {
             #expect(try !isLast(second))
             // A new server certificate does not affect client authentication.
             _ = try authority.issue("a", "DNS:a.example")
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             #expect(try !isLast(second))
             trust.change()
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             #expect(try isLast(second))
             // Existing connections stay when client certificates are no longer requested.
             let optional = yaml(", client_certificates: {ca: \(authority.certificate), mode: optional}")
@@ -85,7 +85,7 @@ struct TLSTrustTests {
               certificates: [\(issued.yaml)]
               client_certificates: {ca: \(authority.certificate)}
             """
-        try await serve(.answering(), listener: listener) { node in
+        try await serve(.responding(), listener: listener) { node in
             let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try client.get()["connection"] != "close")
             trust.change()
@@ -127,9 +127,9 @@ struct TLSTrustTests {
             #expect(try client.get().text == first.text, "the connection is kept")
             // The connection's number comes first.
             func get() throws -> Message {
-                let answer = try client.get()
-                #expect(answer.text.split(separator: "|").first != first.text.split(separator: "|").first)
-                return answer
+                let response = try client.get()
+                #expect(response.text.split(separator: "|").first != first.text.split(separator: "|").first)
+                return response
             }
             try await body(node, clients, get)
         }
@@ -139,7 +139,7 @@ struct TLSTrustTests {
     func identity() async throws {
         try await kept { node, clients, get in
             _ = try clients.issue("mine", "DNS:one.example", subject: "/CN=rotated")
-            await node.reloadAsItIs()
+            await node.reloadUnchanged()
             #expect(try get().text.hasSuffix("|CN=rotated"))
         }
     }
@@ -166,7 +166,7 @@ struct TLSTrustTests {
             let client = try node.client()
             #expect(try client.get().status == 200)
             rename(other.certificate, authority.certificate)
-            if reloads { await node.reloadAsItIs() }
+            if reloads { await node.reloadUnchanged() }
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             while try client.get().status == 200 {
                 try #require(!reloads && ContinuousClock.now < deadline, "kept connections serve on")

@@ -17,7 +17,7 @@ struct TunnelLifecycleTests {
                     if request.target == "/health" {
                         try connection.send(isWell.now ? RawResponse.ok() : RawResponse.status("500 Ill"))
                     } else {
-                        try connection.send(WebSocket.answer(to: request))
+                        try connection.send(WebSocket.response(to: request))
                         return try connection.echo()
                     }
                 }

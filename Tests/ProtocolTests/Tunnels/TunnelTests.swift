@@ -20,7 +20,7 @@ struct TunnelTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
-            if isEarly { try gate.pass() }
+            if isEarly { try gate.wait() }
             try connection.send("HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
             let all = try connection.stream.readToEnd()
             try connection.send(all + Array(repeating: 120, count: 1 << 20))
@@ -74,7 +74,7 @@ struct TunnelTests {
         let gate = ThreadLatch()
         let backend = try changing { connection in
             try connection.send("half a mess")
-            try gate.pass()
+            try gate.wait()
             connection.reset()
         }
         try await serve(backend) { node in
@@ -122,7 +122,7 @@ struct TunnelTests {
     }
 
     private static let upgrade = "Connection: Upgrade\r\nUpgrade: "
-    static let asked = [
+    static let upgradeCases = [
         UpgradeCase(request: Request.get("/", upgrade + "WebSocket"), upgrade: "WebSocket"),
         UpgradeCase(request: Request.get("/", upgrade + "h2c, websocket"), upgrade: "websocket"),
         UpgradeCase(request: Request.get("/", upgrade + "h2c")),
@@ -141,9 +141,9 @@ struct TunnelTests {
         ),
     ]
 
-    @Test("Upgrade is forwarded only for allowed protocols and upgradable requests", arguments: asked)
-    func asking(row: UpgradeCase) async throws {
-        let backend = try Backend.answering()
+    @Test("Upgrade is forwarded only for allowed protocols and upgradable requests", arguments: upgradeCases)
+    func upgradeForwarding(row: UpgradeCase) async throws {
+        let backend = try Backend.responding()
         let routes = ["{match: {path: /chat}, upgrades: chat, pool: main}", "{pool: main}"]
         try await serve(routes: routes, pools: ["main": backend], listener: row.listener) { node in
             #expect(try node.exchange(row.request).status == 200)
@@ -160,7 +160,7 @@ struct TunnelTests {
             "Connection: upgrade\r\nUpgrade: websocket, chat",
         ]
     )
-    func wrongAnswer(fields: String) async throws {
+    func wrongResponse(fields: String) async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 101 Switching Protocols\r\n\(fields)\r\n\r\nX-Secret: 1")
@@ -168,7 +168,7 @@ struct TunnelTests {
         }
         try await serve(backend) { node async throws in
             let client = try node.client()
-            #expect(try client.exchange(WebSocket.request()).faults(asOwn: 502, "http_protocol_error") == [])
+            #expect(try client.exchange(WebSocket.request()).mismatches(asLocal: 502, "http_protocol_error") == [])
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
         }
     }

@@ -33,8 +33,8 @@ struct WebSocketTests {
         let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try gate.pass()
-            try connection.send(WebSocket.answer(to: request))
+            try gate.wait()
+            try connection.send(WebSocket.response(to: request))
             try connection.echo()
         }
         try await serve(backend) { node in
@@ -65,8 +65,8 @@ struct WebSocketTests {
         try await serve(backend, pool: "keepalive: \(keepalive)") { node in
             let client = try node.client()
             try client.send(WebSocket.request("/ws") + Request.get("/next"))
-            let answer = try client.response()
-            #expect(answer.status == 426 && answer["connection"] == nil)
+            let response = try client.response()
+            #expect(response.status == 426 && response["connection"] == nil)
             #expect(try client.response().status == 200)
             #expect(try client.get("/last").status == 200)
             #expect(backend.requests.first?.values("connection") == ["Upgrade"])
@@ -96,9 +96,9 @@ struct WebSocketTests {
               main: {backends: [\(list)], sticky: {cookie: {ttl: 1h}}}
             """
         try await serve(yaml: yaml, stopping: backends) { node in
-            let answer = try node.exchange(WebSocket.request())
-            let cookie = try #require(answer.cookie())
-            #expect(answer.status == 101)
+            let response = try node.exchange(WebSocket.request())
+            let cookie = try #require(response.cookie())
+            #expect(response.status == 101)
             for _ in 0..<4 { #expect(try node.exchange(WebSocket.request("/", "Cookie: \(cookie)")).status == 101) }
             #expect(Set(backends.map(\.requests.count)) == [0, 5])
         }
@@ -106,7 +106,7 @@ struct WebSocketTests {
 
     @Test("handshakes are not mirrored")
     func mirrored() async throws {
-        let (main, shadow) = (try Backend.echoing(), try Backend.answering())
+        let (main, shadow) = (try Backend.echoing(), try Backend.responding())
         let routes = ["{mirror: {pool: shadow}, pool: main}"]
         try await serve(routes: routes, pools: ["main": main, "shadow": shadow]) { node in
             #expect(try node.client().webSocket("/ws").exchange("hello") == .text("hello"))

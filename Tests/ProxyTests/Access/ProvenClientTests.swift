@@ -10,7 +10,7 @@ import Testing
         (["Authorization: Bearer secret", "X-Auth-Request-Email: a@b"], "a@b"),
         (["X_User: ", "x_user_id: 7"], "7"), (["X-User-Token: secret"], ""), ([], ""),
     ])
-    func a_log_has_the_name_among_a_services_fields_and_no_secret(lines: [String], user: String) {
+    func logged_user_comes_from_identity_headers_and_is_never_a_secret(lines: [String], user: String) {
         let fields = lines.map { line in
             let parts = line.split(separator: ": ", omittingEmptySubsequences: false).map { String($0) }
             return (name: parts[0], value: Array(parts[1].utf8))

@@ -68,7 +68,7 @@ import Testing
                 return pool
             }
             let start = Self.processorSeconds
-            await server.change(pools)
+            await server.updateBackends(pools)
             spent += Self.processorSeconds - start
         }
         let microseconds = Int(spent * 1e6 / Double(Self.batches * Self.batchSize))

@@ -28,7 +28,7 @@ struct ChangedConnectionTests {
             #expect(one.accepted == 1)
             // Connections to a removed backend are not reused.
             #expect(two.accepted == 5)
-            try await two.untilEnded(5)
+            try await two.waitForClosedConnections(5)
         }
     }
 
@@ -37,12 +37,12 @@ struct ChangedConnectionTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await DynamicPoolServer.run([one.backend()]) { node in
             let client = try await node.client()
-            let answer = client.ask("/held")
-            try await one.untilAsked("/held")
+            let response = client.send("/held")
+            try await one.waitForRequests("/held")
             await node.change([two.backend(), one.backend()])
             await node.change([one.backend()])
             one.release()
-            #expect(try await answer.get().hasSuffix("one"))
+            #expect(try await response.get().hasSuffix("one"))
             #expect(try await client.get() == "one")
             #expect(one.accepted == 1)
         }
@@ -53,15 +53,15 @@ struct ChangedConnectionTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await DynamicPoolServer.run([one.backend()]) { node in
             let (client, other) = (try await node.client(), try await node.client())
-            let answer = client.ask("/held")
-            try await one.untilAsked("/held")
+            let response = client.send("/held")
+            try await one.waitForRequests("/held")
             await node.change([two.backend()])
             for _ in 0..<4 { #expect(try await other.get() == "two") }
             let leaving = try await node.report("127.0.0.1:\(one.port)")
             #expect(leaving?.state == .draining && leaving?.inFlight.local == 1 && leaving?.weight == 0)
             one.release()
-            #expect(try await answer.get().hasSuffix("one"))
-            try await one.untilEnded(1)
+            #expect(try await response.get().hasSuffix("one"))
+            try await one.waitForClosedConnections(1)
             #expect(try await node.report("127.0.0.1:\(one.port)") == nil)
             #expect(try await client.get() == "two")
         }
@@ -72,14 +72,14 @@ struct ChangedConnectionTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await DynamicPoolServer.run([one.backend()]) { node in
             let client = try await node.client()
-            let answer = client.ask("/held")
-            try await one.untilAsked("/held")
+            let response = client.send("/held")
+            try await one.waitForRequests("/held")
             await node.change([two.backend()])
             await node.change([two.backend(), one.backend()])
             let backend = try await node.report("127.0.0.1:\(one.port)")
             #expect(backend?.state == .up && backend?.inFlight.local == 1)
             one.release()
-            #expect(try await answer.get().hasSuffix("one"))
+            #expect(try await response.get().hasSuffix("one"))
             #expect(try await node.report("127.0.0.1:\(one.port)")?.inFlight.local == 0)
         }
     }
@@ -94,9 +94,9 @@ struct ChangedConnectionTests {
             let client = try await node.client()
             for number in 1...4 {
                 #expect(try await client.get("/\(number)") == "main")
-                try await shadow.untilAsked("/\(number)")
+                try await shadow.waitForRequests("/\(number)")
                 // Wait for the mirror's response, or the next mirrored request opens a new connection.
-                while try await node.supervise({ $0.roster.backends[0].load.inFlight }) > 0 { await Task.yield() }
+                while try await node.supervise({ $0.backendList.backends[0].load.inFlight }) > 0 { await Task.yield() }
                 var idle = other.backend()
                 idle.weight = 0
                 await node.change(number % 2 == 0 ? [shadow.backend()] : [shadow.backend(), idle])
@@ -120,7 +120,7 @@ struct ChangedConnectionTests {
             #expect(Set([try await client.get(), try await client.get()]) == ["old", "other"])
             await node.change([app("127.0.0.2"), other.backend()])
             #expect(Set([try await client.get(), try await client.get()]) == ["new", "other"])
-            try await old.untilEnded(1)
+            try await old.waitForClosedConnections(1)
             #expect(other.accepted == 1 && new.accepted == 1)
         }
     }
@@ -136,14 +136,14 @@ struct ChangedConnectionTests {
         let backend = SharedBackend(gone, pool: "main") { pool, backend in
             told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") }
         }
-        for now in [5, 6, 1_000_000_004, 1_000_000_005, 1_000_000_006] as [UInt64] { backend.reachFailed(now: now) }
+        for now in [5, 6, 1_000_000_004, 1_000_000_005, 1_000_000_006] as [UInt64] { backend.reportUnreachable(now: now) }
         #expect(told.withLockedValue { $0 } == ["main/gone", "main/gone"])
         told.withLockedValue { $0 = [] }
         try await DynamicPoolServer.run(
             [gone],
             failedToConnect: { pool, backend in told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") } }
         ) { node async throws in
-            #expect(try await node.client().answer().hasPrefix("HTTP/1.1 502 "))
+            #expect(try await node.client().response().hasPrefix("HTTP/1.1 502 "))
         }
         #expect(told.withLockedValue { $0 }.first == "main/gone")
     }

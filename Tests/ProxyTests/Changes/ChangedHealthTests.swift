@@ -23,7 +23,7 @@ struct ChangedHealthTests {
         try await DynamicPoolServer.run([one.backend()], keys: held) { node in
             let checker = try await node.supervise { $0.backends[0].checker.map { ObjectIdentifier($0) } }
             await node.change([two.backend(), one.backend()])
-            try await two.untilAsked("/held")
+            try await two.waitForRequests("/held")
             let client = try await node.client()
             for _ in 0..<4 { #expect(try await client.get() == "one") }
             #expect(try await node.report("127.0.0.1:\(two.port)")?.state == .unchecked)
@@ -36,7 +36,7 @@ struct ChangedHealthTests {
             }
             #expect(try await node.supervise { $0.backends[1].checker.map { ObjectIdentifier($0) } } == checker)
             // One initial check, plus one each time it was added under another name.
-            try await one.untilAsked("/held", 2)
+            try await one.waitForRequests("/held", 2)
             #expect(try await node.report("127.0.0.1:\(one.port)")?.counts.checkSuccesses == 1)
         }
     }
@@ -51,7 +51,7 @@ struct ChangedHealthTests {
             #expect(try await node.client().get() == "two")
             // Its health is still unknown.
             #expect(node.server.criticalPoolsDown == ["main"])
-            try await two.untilAsked("/held")
+            try await two.waitForRequests("/held")
             two.release()
             while node.server.criticalPoolsDown != [] { await Task.yield() }
         }
@@ -62,11 +62,11 @@ struct ChangedHealthTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", slow_start: {window: 1h}\(isChecked ? self.check : "")"
         try await DynamicPoolServer.run([one.backend()], keys: keys) { node in
-            #expect(try await node.supervise { $0.warmth(0, now: $0.now()) } == 1)
+            #expect(try await node.supervise { $0.slowStartFactor(0, now: $0.now()) } == 1)
             await node.change([one.backend(), two.backend()])
             try await node.until("127.0.0.1:\(two.port)", is: .up)
             let warmth = try await node.supervise { supervisor in
-                (0..<2).map { supervisor.warmth($0, now: supervisor.now()) }
+                (0..<2).map { supervisor.slowStartFactor($0, now: supervisor.now()) }
             }
             #expect(warmth == [1, SlowStartRamp.smallest])
         }
@@ -77,16 +77,16 @@ struct ChangedHealthTests {
         let one = try await NamedServer("one")
         try await DynamicPoolServer.run([], keys: ", critical: true") { node in
             let client = try await node.client()
-            let answer = try await client.answer()
-            #expect(answer.hasPrefix("HTTP/1.1 503 ") && answer.contains("destination_unavailable"))
+            let response = try await client.response()
+            #expect(response.hasPrefix("HTTP/1.1 503 ") && response.contains("destination_unavailable"))
             #expect(node.server.criticalPoolsDown == ["main"])
             await node.change([one.backend()])
             #expect(try await client.get() == "one")
             #expect(node.server.criticalPoolsDown == [])
             await node.change([])
-            #expect(try await client.answer().hasPrefix("HTTP/1.1 503 "))
+            #expect(try await client.response().hasPrefix("HTTP/1.1 503 "))
             #expect(node.server.criticalPoolsDown == ["main"])
-            #expect(try await node.report().former.requests == 1)
+            #expect(try await node.report().removedCounts.requests == 1)
         }
     }
 
@@ -98,12 +98,12 @@ struct ChangedHealthTests {
             """
         try await DynamicPoolServer.run([], keys: keys, more: "cluster: {address: \"127.0.0.1:0\", insecure: true}") {
             node in
-            #expect(try await node.client().answer().hasPrefix("HTTP/1.1 503 "))
+            #expect(try await node.client().response().hasPrefix("HTTP/1.1 503 "))
             _ = try await node.server.controlLoop.submit { node.server.cluster.load(at: .seconds(1)) }.get()
             await node.change([one.backend()])
             #expect(try await node.client().get() == "one")
             await node.change([])
-            #expect(try await node.client().answer().hasPrefix("HTTP/1.1 503 "))
+            #expect(try await node.client().response().hasPrefix("HTTP/1.1 503 "))
         }
     }
 
@@ -147,7 +147,7 @@ struct ChangedHealthTests {
                 await node.change([servers[number % 3].backend(), servers[(number + 1) % 3].backend()])
                 let pool = try await node.report()
                 #expect(pool.responses["200"] == number)
-                #expect(pool.backends.reduce(pool.former.requests) { $0 + $1.counts.requests } == number)
+                #expect(pool.backends.reduce(pool.removedCounts.requests) { $0 + $1.counts.requests } == number)
             }
         }
     }
@@ -171,10 +171,10 @@ struct ChangedHealthTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", passive_health: {consecutive_failures: 1, base_ejection: 1h, max_ejection: 1h}"
         try await DynamicPoolServer.run([one.backend(), two.backend()], keys: keys) { node in
-            let shared = try await node.supervise { $0.roster.backends[1] }
+            let shared = try await node.supervise { $0.backendList.backends[1] }
             await node.change([two.backend(), one.backend()])
             let pool = try await node.supervise { $0.shared }
-            pool.failuresReached(backend: shared, .late)
+            pool.failureThresholdReached(backend: shared, .timeout)
             try await node.until("127.0.0.1:\(two.port)", is: .down)
             #expect(try await node.report("127.0.0.1:\(one.port)")?.state == .up)
             await node.change([one.backend(), two.backend()])

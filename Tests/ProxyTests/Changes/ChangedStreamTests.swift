@@ -39,10 +39,10 @@ struct ChangedStreamTests {
         try await DynamicPoolServer.run([one.backend()], listener: listener, keys: ", drain_deadline: 50ms") { node in
             let client = try await node.client()
             #expect(try await client.get() == "one")
-            let answer = client.ask("/held")
-            try await one.untilAsked("/held")
+            let response = client.send("/held")
+            try await one.waitForRequests("/held")
             await node.change([two.backend()])
-            await #expect(throws: (any Error).self) { try await answer.get() }
+            await #expect(throws: (any Error).self) { try await response.get() }
             #expect(try await node.client().get() == "two")
             await node.change([])
             let streams = try #require(await node.server.report().listeners.first?.streams)
@@ -71,7 +71,7 @@ struct ChangedStreamTests {
         let (one, two) = (try await NamedHTTP2Server("one"), try await NamedServer("two"))
         try await DynamicPoolServer.run([one.backend], keys: ", protocol: h2") { node in
             let client = try await node.client()
-            let answer = client.ask("/held")
+            let response = client.send("/held")
             while one.heldCount == 0 { await Task.yield() }
             var idle = two.backend()
             idle.weight = 0
@@ -79,7 +79,7 @@ struct ChangedStreamTests {
             #expect(try await node.client().get() == "one")
             await node.change([one.backend])
             one.release()
-            #expect(try await answer.get().hasSuffix("one"))
+            #expect(try await response.get().hasSuffix("one"))
             #expect(try await client.get() == "one")
             #expect(one.accepted == 1)
         }
@@ -147,11 +147,11 @@ private final class EchoingPeer: Sendable {
                 return
             }
             self.state.withLockedValue { _ = $0.senders.insert(envelope.remoteAddress.port ?? 0) }
-            let answer = AddressedEnvelope(
+            let response = AddressedEnvelope(
                 remoteAddress: envelope.remoteAddress,
                 data: ByteBuffer(string: "\(name):\(text)")
             )
-            context.writeAndFlush(self.wrapOutboundOut(answer), promise: nil)
+            context.writeAndFlush(self.wrapOutboundOut(response), promise: nil)
         }
     }
 }
@@ -193,7 +193,7 @@ private final class NamedHTTP2Server: Sendable {
             defer { state.held = [] }
             return state.held
         }
-        for answer in held { answer() }
+        for response in held { response() }
     }
 
     private final class Connection: ChannelInboundHandler, StreamSessionDelegate, @unchecked Sendable {
@@ -203,25 +203,25 @@ private final class NamedHTTP2Server: Sendable {
         private let state: NIOLockedValueBox<State>
         private let session = HTTP2Session(
             HTTP2Configuration(
-                serving: HeadLimits(headerSize: 8_192, headerFields: 50),
+                requestLimits: HeadLimits(headerSize: 8_192, headerCount: 50),
                 streams: 100,
-                takesTunnels: false
+                supportsExtendedConnect: false
             ),
             isSecure: false,
-            workspace: HeaderBufferPool(randomWord: { 0 })
+            bufferPool: HeaderBufferPool(randomWord: { 0 })
         )
 
         init(_ name: String, _ state: NIOLockedValueBox<State>) {
             self.name = name
             self.state = state
-            self.session.user = self
+            self.session.delegate = self
         }
 
-        func user(for stream: MessageStream) -> any MessageStreamDelegate { Exchange(stream, self) }
+        func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate { Exchange(stream, self) }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             self.unwrapInboundIn(data).withUnsafeReadableBytes { self.session.receive($0, now: 0) }
-            self.session.tellUsers()
+            self.session.dispatchEvents()
             self.flush(context.channel)
         }
 
@@ -236,13 +236,13 @@ private final class NamedHTTP2Server: Sendable {
         private var channel: (any Channel)?
 
         /// Responds immediately, or on release for `/held`.
-        func answer(_ exchange: Exchange) {
-            let answer: @Sendable () -> Void = {
+        func handle(_ exchange: Exchange) {
+            let response: @Sendable () -> Void = {
                 exchange.respond("HTTP/1.1 200 OK\r\nContent-Length: \(self.name.utf8.count)\r\n\r\n", self.name)
                 if let channel = self.channel { self.flush(channel) }
             }
-            guard exchange.isHeld, let loop = self.channel?.eventLoop else { return answer() }
-            self.state.withLockedValue { $0.held.append { loop.execute(answer) } }
+            guard exchange.isHeld, let loop = self.channel?.eventLoop else { return response() }
+            self.state.withLockedValue { $0.held.append { loop.execute(response) } }
         }
     }
 
@@ -257,15 +257,15 @@ private final class NamedHTTP2Server: Sendable {
         }
 
         var isHeld: Bool { String(buffer: self.text).hasPrefix("GET /held ") }
-        var waitingBytes: Int { self.body.readableBytes }
+        var pendingOutboundBytes: Int { self.body.readableBytes }
 
-        func keep(_ text: UnsafeRawBufferPointer) { self.text.writeBytes(text) }
+        func bufferInbound(_ text: UnsafeRawBufferPointer) { self.text.writeBytes(text) }
 
-        func takeWaiting(into target: UnsafeMutableRawBufferPointer) {
+        func drainOutbound(into target: UnsafeMutableRawBufferPointer) {
             if let bytes = self.body.readBytes(length: target.count) { target.copyBytes(from: bytes) }
         }
 
-        func streamChanged(_ news: StreamEvents) { if news.contains(.complete) { self.connection.answer(self) } }
+        func streamChanged(_ news: StreamEvents) { if news.contains(.complete) { self.connection.handle(self) } }
 
         func respond(_ head: String, _ body: String) {
             _ = Array(head.utf8).withUnsafeBytes { self.stream.write($0) }

@@ -74,7 +74,7 @@ struct DynamicPoolServer: Sendable {
     func change(_ backends: [Pool.Backend]) async {
         var pool = self.pool
         pool.backends = backends
-        await self.server.change([pool])
+        await self.server.updateBackends([pool])
     }
 
     /// The report on the pool.

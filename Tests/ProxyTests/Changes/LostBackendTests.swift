@@ -28,9 +28,9 @@ struct UnresolvedBackendTests {
             let client = try await node.client()
             #expect(try await client.get() == "one")
             await node.change([self.app(server, isKnown: false)])
-            #expect(try await client.answer().hasPrefix("HTTP/1.1 503 "))
+            #expect(try await client.response().hasPrefix("HTTP/1.1 503 "))
             // Idle connections to its old address are closed.
-            try await server.untilEnded(1)
+            try await server.waitForClosedConnections(1)
             let report = try await node.report("app")
             #expect(report?.state == .down)
             #expect(report?.down?.reason == "its host name has no address")

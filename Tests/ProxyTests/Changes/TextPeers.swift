@@ -53,16 +53,16 @@ final class NamedServer: Sendable {
             defer { state.held = [] }
             return state.held
         }
-        for answer in held { answer() }
+        for response in held { response() }
     }
 
     /// Waits until a path has been requested `count` times.
-    func untilAsked(_ path: String, _ count: Int = 1) async throws {
+    func waitForRequests(_ path: String, _ count: Int = 1) async throws {
         try await self.until { $0.paths.count { $0 == path } >= count }
     }
 
     /// Waits until this many connections have ended.
-    func untilEnded(_ count: Int) async throws { try await self.until { $0.ended >= count } }
+    func waitForClosedConnections(_ count: Int) async throws { try await self.until { $0.ended >= count } }
 
     private func until(_ isMet: @escaping @Sendable (State) -> Bool) async throws {
         let promise = self.channel.eventLoop.makePromise(of: Void.self)
@@ -109,17 +109,17 @@ private final class NamedServerHandler: ChannelInboundHandler, @unchecked Sendab
             let path = String(self.text.split(separator: " ").dropFirst().first ?? "")
             self.text.removeSubrange(..<end.upperBound)
             let (name, channel) = (self.name, context.channel)
-            let answer: @Sendable () -> Void = {
+            let response: @Sendable () -> Void = {
                 let head = "HTTP/1.1 200 OK\r\nContent-Length: \(name.utf8.count)\r\n\r\n"
                 channel.writeAndFlush(ByteBuffer(string: head + name), promise: nil)
             }
             let isHeld = self.state.withLockedValue { state in
                 guard path.hasPrefix("/held"), state.isHolding else { return false }
-                state.held.append(answer)
+                state.held.append(response)
                 return true
             }
             self.change { $0.paths.append(path) }
-            if !isHeld { answer() }
+            if !isHeld { response() }
         }
     }
 
@@ -141,15 +141,15 @@ extension String {
 /// A keep-alive HTTP/1.1 client.
 final class TextClient: Sendable {
     private let channel: any Channel
-    private let answers: ResponseSplitter
+    private let responses: ResponseSplitter
 
     init(to endpoint: Endpoint) async throws {
         guard case .ip(let host, let port) = endpoint else { throw ChannelError.unknownLocalAddress }
-        let answers = ResponseSplitter()
-        self.answers = answers
+        let responses = ResponseSplitter()
+        self.responses = responses
         self.channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(answers) }
+                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(responses) }
             }
             .connect(host: host, port: port).get()
     }
@@ -157,23 +157,23 @@ final class TextClient: Sendable {
     deinit { self.channel.close(promise: nil) }
 
     /// Sends a request and returns a future for the whole response.
-    func ask(_ path: String, fields: String = "") -> EventLoopFuture<String> {
+    func send(_ path: String, headers: String = "") -> EventLoopFuture<String> {
         let promise = self.channel.eventLoop.makePromise(of: String.self)
-        self.answers.await(promise)
-        let request = "GET \(path) HTTP/1.1\r\nHost: a.test\r\n\(fields)\r\n"
+        self.responses.await(promise)
+        let request = "GET \(path) HTTP/1.1\r\nHost: a.test\r\n\(headers)\r\n"
         self.channel.writeAndFlush(ByteBuffer(string: request)).cascadeFailure(to: promise)
         return promise.futureResult
     }
 
     /// Returns the whole response to a request.
-    func answer(_ path: String = "/", fields: String = "") async throws -> String {
-        try await self.ask(path, fields: fields).get()
+    func response(_ path: String = "/", headers: String = "") async throws -> String {
+        try await self.send(path, headers: headers).get()
     }
 
     /// Returns the response body for a GET request.
     func get(_ path: String = "/") async throws -> String {
-        let answer = try await self.answer(path)
-        return String(answer[(answer.range(of: "\r\n\r\n")?.upperBound ?? answer.startIndex)...])
+        let response = try await self.response(path)
+        return String(response[(response.range(of: "\r\n\r\n")?.upperBound ?? response.startIndex)...])
     }
 }
 
@@ -195,9 +195,9 @@ private final class ResponseSplitter: ChannelInboundHandler, @unchecked Sendable
             let body = self.text[end.upperBound...]
             guard body.utf8.count >= length ?? 0 else { return }
             let whole = self.text.utf8.count - body.utf8.count + (length ?? 0)
-            let answer = String(decoding: self.text.utf8.prefix(whole), as: UTF8.self)
+            let response = String(decoding: self.text.utf8.prefix(whole), as: UTF8.self)
             self.text = String(decoding: self.text.utf8.dropFirst(whole), as: UTF8.self)
-            self.awaited.withLockedValue { $0.isEmpty ? nil : $0.removeFirst() }?.succeed(answer)
+            self.awaited.withLockedValue { $0.isEmpty ? nil : $0.removeFirst() }?.succeed(response)
         }
     }
 

@@ -20,14 +20,14 @@ import Testing
     }
 
     @Test(arguments: ["127.0.0.1", "::1"])
-    func a_socket_towards_a_backend_hears_of_every_message(host: String) throws {
+    func backend_socket_receives_all_icmp_errors(host: String) throws {
         let socket = try DatagramSocket.connect(to: SocketAddress(ipAddress: host, port: 9))
         defer { close(socket) }
         #expect(self.option(IP_RECVERR, CInt(IPPROTO_IP), of: socket) == 1)
         if host == "::1" { #expect(self.option(IPV6_RECVERR, CInt(IPPROTO_IPV6), of: socket) == 1) }
     }
 
-    @Test func a_datagram_that_is_too_long_is_told_of_until_that_is_dropped() throws {
+    @Test func oversized_datagram_error_stays_queued_until_dropped() throws {
         let backend = try DatagramSocket.open(SocketAddress(ipAddress: "127.0.0.1", port: 0))
         defer { close(backend) }
         let address = try #require(ListeningSocket.boundAddress(of: backend))
@@ -41,10 +41,10 @@ import Testing
         #expect(!self.hasError(socket))
     }
 
-    @Test func a_backend_is_left_for_all_messages_but_those_on_the_size_of_a_datagram() {
+    @Test func all_icmp_errors_except_message_size_mean_unreachable() {
         for code in [ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, EHOSTDOWN, ENOPROTOOPT, EACCES, EPROTO] {
-            #expect(DatagramSocket.isOutOfReach(code))
+            #expect(DatagramSocket.isUnreachable(code))
         }
-        for code in [EMSGSIZE, EAGAIN, ENOBUFS] { #expect(!DatagramSocket.isOutOfReach(code)) }
+        for code in [EMSGSIZE, EAGAIN, ENOBUFS] { #expect(!DatagramSocket.isUnreachable(code)) }
     }
 }

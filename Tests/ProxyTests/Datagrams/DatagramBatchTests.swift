@@ -6,7 +6,7 @@ import Testing
 @testable import Proxy
 
 @Suite(.timeLimit(.minutes(3))) struct DatagramBatchTests {
-    @Test func joined_datagrams_that_left_one_by_one_go_nowhere_else() throws {
+    @Test func segments_sent_individually_are_not_resent_to_another_backend() throws {
         let (client, gone, backend) = (try UDPSocketPair(), try UDPSocketPair(), try UDPSocketPair())
         let sent = (0..<1_000).map { UInt8($0 % 251) }
         #expect(send(client.outlet, sent, sent.count, 0) == sent.count)
@@ -16,7 +16,7 @@ import Testing
             Issue.record("the datagram did not come")
             return
         }
-        #expect(DatagramSocket.withdraw(gone.inlet))
+        #expect(DatagramSocket.stopReceiving(gone.inlet))
         // Too many segments for one call. Each is refused, which is reported on the next send.
         #expect(batch.forward(0, ReceivedDatagrams(bytes: 1_000, segmentSize: 1), to: gone.outlet) != ECONNREFUSED)
         // A later send from the slot includes all of its data.

@@ -13,7 +13,7 @@ import Testing
 @Suite(.timeLimit(.minutes(3))) struct InheritedDatagramTests {
     private let group = MultiThreadedEventLoopGroup.singleton
 
-    @Test func instances_answer_all_between_them_whoever_ends() async throws {
+    @Test func all_datagrams_get_responses_while_instances_stop() async throws {
         let backend = try await self.socket(Echo())
         let address = try #require(backend.localAddress)
         // The socket that systemd holds while instances start and stop.
@@ -24,27 +24,27 @@ import Testing
         let (heard, continuation) = AsyncStream.makeStream(of: String.self)
         let client = try await self.socket(DatagramRecorder(continuation))
         let place = try #require(ListeningSocket.boundAddress(of: held))
-        func ask(_ round: String) async throws {
+        func send(_ round: String) async throws {
             let questions = Set((0..<50).map { "\(round) \($0)" })
             for question in questions {
                 try await client.writeAndFlush(
                     AddressedEnvelope(remoteAddress: place, data: ByteBuffer(string: question))
                 )
             }
-            var answers: Set<String> = []
-            for await answer in heard {
-                answers.insert(answer)
-                if answers.count == questions.count { break }
+            var responses: Set<String> = []
+            for await response in heard {
+                responses.insert(response)
+                if responses.count == questions.count { break }
             }
-            #expect(answers == questions)
+            #expect(responses == questions)
         }
         let first = try await self.server(on: held, backend: address)
         let second = try await self.server(on: held, backend: address)
-        try await ask("both")
+        try await send("both")
         await first.stopAccepting()
         #expect(await first.drain(deadline: .now + .seconds(20)) == 0)
         await first.shutdown()
-        try await ask("one")
+        try await send("one")
         await second.shutdown()
         try await client.close()
         try await backend.close()

@@ -3,57 +3,57 @@ import Testing
 @testable import Proxy
 
 @Suite struct UDPSessionProgressTests {
-    @Test func each_datagram_gets_its_answers() {
-        var course = UDPSessionProgress(responses: 2)
-        course.clientSent(1, now: 0)
-        #expect(course.missing == 2 && !course.isOver)
-        course.backendSent(1)
-        course.clientSent(1, now: 0)
-        #expect(course.missing == 3)
-        course.backendSent(3)
-        #expect(course.isOver)
+    @Test func session_completes_after_the_expected_responses() {
+        var progress = UDPSessionProgress(responses: 2)
+        progress.clientSent(1, now: 0)
+        #expect(progress.outstandingResponses == 2 && !progress.isComplete)
+        progress.backendSent(1)
+        progress.clientSent(1, now: 0)
+        #expect(progress.outstandingResponses == 3)
+        progress.backendSent(3)
+        #expect(progress.isComplete)
         // More responses than expected.
-        course.backendSent(1)
-        #expect(course.missing == 0)
+        progress.backendSent(1)
+        #expect(progress.outstandingResponses == 0)
     }
 
-    @Test func without_a_number_only_silence_ends_it() {
-        var course = UDPSessionProgress(responses: nil)
-        course.clientSent(1, now: 0)
-        course.backendSent(5)
-        #expect(course.missing == nil && !course.isOver)
+    @Test func session_without_a_response_count_ends_only_when_idle() {
+        var progress = UDPSessionProgress(responses: nil)
+        progress.clientSent(1, now: 0)
+        progress.backendSent(5)
+        #expect(progress.outstandingResponses == nil && !progress.isComplete)
     }
 
-    @Test func nothing_is_awaited_where_none_answers() {
-        var course = UDPSessionProgress(responses: 0)
-        course.clientSent(1, now: 0)
-        #expect(course.isOver)
+    @Test func session_with_zero_responses_completes_immediately() {
+        var progress = UDPSessionProgress(responses: 0)
+        progress.clientSent(1, now: 0)
+        #expect(progress.isComplete)
     }
 
-    @Test func whoever_answers_an_answer_has_heard_it() {
-        var course = UDPSessionProgress(responses: nil)
-        course.clientSent(1, now: 0)
-        course.clientSent(1, now: 0)
-        #expect(!course.isProven)
-        course.backendSent(1)
-        #expect(!course.isProven)
-        course.clientSent(1, now: 0)
-        #expect(course.isProven)
+    @Test func client_is_verified_when_it_sends_after_a_response() {
+        var progress = UDPSessionProgress(responses: nil)
+        progress.clientSent(1, now: 0)
+        progress.clientSent(1, now: 0)
+        #expect(!progress.isVerified)
+        progress.backendSent(1)
+        #expect(!progress.isVerified)
+        progress.clientSent(1, now: 0)
+        #expect(progress.isVerified)
     }
 
-    @Test func a_backend_is_silent_when_the_client_has_waited_for_it() {
-        var course = UDPSessionProgress(responses: nil)
+    @Test func backend_is_silent_only_while_the_client_waits() {
+        var progress = UDPSessionProgress(responses: nil)
         let second: UInt64 = 1_000_000_000
-        #expect(!course.isBackendSilent(now: 100 * second))
-        course.clientSent(1, now: 100 * second)
-        course.clientSent(1, now: 102 * second)
-        #expect(!course.isBackendSilent(now: 102 * second))
-        #expect(course.isBackendSilent(now: 103 * second))
+        #expect(!progress.isBackendSilent(now: 100 * second))
+        progress.clientSent(1, now: 100 * second)
+        progress.clientSent(1, now: 102 * second)
+        #expect(!progress.isBackendSilent(now: 102 * second))
+        #expect(progress.isBackendSilent(now: 103 * second))
         // An idle client does not make the backend silent.
-        course.backendSent(1)
-        #expect(!course.isBackendSilent(now: 200 * second))
-        course.clientSent(1, now: 200 * second)
-        course.leftBackend()
-        #expect(!course.isBackendSilent(now: 300 * second))
+        progress.backendSent(1)
+        #expect(!progress.isBackendSilent(now: 200 * second))
+        progress.clientSent(1, now: 200 * second)
+        progress.leftBackend()
+        #expect(!progress.isBackendSilent(now: 300 * second))
     }
 }

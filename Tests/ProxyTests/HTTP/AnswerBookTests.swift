@@ -8,18 +8,18 @@ import Testing
 @Suite struct ErrorResponseWriterTests {
     private static let date = "Mon, 23 Nov 2026 06:00:00 GMT"
 
-    private func answer(
+    private func response(
         _ reason: LocalResponseReason,
         _ connection: DownstreamConnectionHeader = .none,
         hasBody: Bool = true,
         node: String = "lb-1"
     ) -> String {
         String(
-            buffer: ErrorResponseWriter(nodeName: node).answer(reason, connection: connection, hasBody: hasBody, date: Self.date)
+            buffer: ErrorResponseWriter(nodeName: node).response(reason, connection: connection, hasBody: hasBody, date: Self.date)
         )
     }
 
-    @Test func an_answer_is_written_as_agreed() {
+    @Test func error_response_has_the_expected_bytes() {
         let expected = """
             HTTP/1.1 504 Gateway Timeout\r
             Date: Mon, 23 Nov 2026 06:00:00 GMT\r
@@ -30,27 +30,27 @@ import Testing
             504 Gateway Timeout
 
             """
-        #expect(self.answer(.connectTimeout) == expected)
+        #expect(self.response(.connectTimeout) == expected)
     }
 
-    @Test func the_answer_to_head_differs_by_the_body_alone() {
-        let whole = self.answer(.noRoute)
-        let head = self.answer(.noRoute, hasBody: false)
+    @Test func head_response_omits_only_the_body() {
+        let whole = self.response(.noRoute)
+        let head = self.response(.noRoute, hasBody: false)
         #expect(head.hasSuffix("\r\n\r\n") && whole == head + "404 Not Found\n")
     }
 
-    @Test func the_connection_is_announced() {
-        #expect(!self.answer(.noRoute).contains("Connection:"))
-        #expect(self.answer(.noRoute, .close).contains("\r\nConnection: close\r\n"))
-        #expect(self.answer(.noRoute, .keepAlive).contains("\r\nConnection: keep-alive\r\n"))
+    @Test func connection_header_is_written() {
+        #expect(!self.response(.noRoute).contains("Connection:"))
+        #expect(self.response(.noRoute, .close).contains("\r\nConnection: close\r\n"))
+        #expect(self.response(.noRoute, .keepAlive).contains("\r\nConnection: keep-alive\r\n"))
     }
 
     @Test(arguments: LocalResponseReason.allCases.filter { $0.status != 0 }, [DownstreamConnectionHeader.none, .close, .keepAlive])
-    func every_answer_is_a_valid_response(reason: LocalResponseReason, connection: DownstreamConnectionHeader) throws {
-        let text = self.answer(reason, connection, node: "a \"node\"")
+    func every_error_response_parses(reason: LocalResponseReason, connection: DownstreamConnectionHeader) throws {
+        let text = self.response(reason, connection, node: "a \"node\"")
         let parser = HeadParser()
         let bytes = Array(text.utf8)
-        let limits = HeadLimits(headerSize: 8_192, headerFields: 20)
+        let limits = HeadLimits(headerSize: 8_192, headerCount: 20)
         let outcome = bytes.withUnsafeBytes { parser.parseResponse($0, limits: limits, requestMethod: .get) }
         guard case .complete(let length) = outcome else {
             Issue.record("\(outcome)")

@@ -20,80 +20,80 @@ import Testing
     }
 
     /// Runs a script against that pool, and checks that nothing leaks.
-    private func play(_ keys: String = "", _ script: (ProxyHarness) throws -> Void) throws {
-        let stage = try ProxyHarness(Self.configuration(keys))
-        try script(stage)
-        stage.end()
-        #expect(stage.inFlight == [0] && stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
-        #expect(stage.pool.shared.outage.waiting == 0)
+    private func runScript(_ keys: String = "", _ script: (ProxyHarness) throws -> Void) throws {
+        let harness = try ProxyHarness(Self.configuration(keys))
+        try script(harness)
+        harness.end()
+        #expect(harness.inFlight == [0] && harness.worker.exchangeCount == 0 && harness.worker.bufferedBytes == 0)
+        #expect(harness.pool.shared.outage.waiting == 0)
     }
 
-    private func ask(_ stage: ProxyHarness, _ method: String = "GET", body: String = "") throws -> FakeConnection {
-        let client = try stage.client()
+    private func sendRequest(_ harness: ProxyHarness, _ method: String = "GET", body: String = "") throws -> FakeConnection {
+        let client = try harness.client()
         let length = method == "GET" ? "" : "Content-Length: \(body.utf8.count)\r\n"
         client.send("\(method) / HTTP/1.1\r\nHost: a\r\n\(length)\r\n\(body)")
-        stage.settle()
+        harness.settle()
         return client
     }
 
     /// Refuses all connections for a time; returns how many there were.
     @discardableResult
-    private func refuse(_ stage: ProxyHarness, for time: Duration) -> Int {
+    private func refuse(_ harness: ProxyHarness, for time: Duration) -> Int {
         var (count, passed) = (0, Duration.zero)
         while passed < time {
-            while !stage.connector.openings.isEmpty {
-                stage.refuse()
+            while !harness.connector.pendingConnects.isEmpty {
+                harness.refuse()
                 count += 1
             }
-            stage.pass(.milliseconds(10))
+            harness.advanceTime(.milliseconds(10))
             passed += .milliseconds(10)
         }
         return count
     }
 
     /// Accepts all connections and responds to all requests.
-    private func serve(_ stage: ProxyHarness) throws -> [String] {
+    private func serve(_ harness: ProxyHarness) throws -> [String] {
         var (requests, backends): ([String], [FakeConnection]) = ([], [])
         for _ in 0..<50 {
-            while let backend = try stage.accept() { backends.append(backend) }
+            while let backend = try harness.accept() { backends.append(backend) }
             for backend in backends where !backend.text.isEmpty {
                 requests.append(backend.takeText())
                 backend.send(Self.ok)
             }
-            stage.pass(.milliseconds(10))
+            harness.advanceTime(.milliseconds(10))
         }
         return requests
     }
 
     @Test("all requests succeed once the only backend recovers, with few connection attempts until then")
     func restart() throws {
-        try self.play { stage in
-            let clients = try (0..<20).map { try self.ask(stage, $0 % 2 == 0 ? "GET" : "POST", body: "") }
-            let count = self.refuse(stage, for: .milliseconds(1_500))
+        try self.runScript { harness in
+            let clients = try (0..<20).map { try self.sendRequest(harness, $0 % 2 == 0 ? "GET" : "POST", body: "") }
+            let count = self.refuse(harness, for: .milliseconds(1_500))
             #expect(20...40 ~= count)
-            #expect(clients.allSatisfy { $0.text.isEmpty } && stage.pool.shared.outage.waiting >= 19)
-            _ = try self.serve(stage)
+            #expect(clients.allSatisfy { $0.text.isEmpty } && harness.pool.shared.outage.waiting >= 19)
+            _ = try self.serve(harness)
             #expect(clients.allSatisfy { $0.takeText().hasPrefix("HTTP/1.1 200 ") })
         }
     }
 
     @Test("no queued request is lost while the only backend restarts")
     func queue() throws {
-        try self.play(", max_connections: 1") { stage in
-            let clients = try (0..<4).map { _ in try self.ask(stage) }
-            self.refuse(stage, for: .milliseconds(500))
+        try self.runScript(", max_connections: 1") { harness in
+            let clients = try (0..<4).map { _ in try self.sendRequest(harness) }
+            self.refuse(harness, for: .milliseconds(500))
             #expect(clients.allSatisfy { $0.text.isEmpty })
-            _ = try self.serve(stage)
+            _ = try self.serve(harness)
             #expect(clients.allSatisfy { $0.takeText().hasPrefix("HTTP/1.1 200 ") })
         }
     }
 
     @Test("a waiting request's body arrives intact")
     func body() throws {
-        try self.play { stage in
-            let client = try self.ask(stage, "POST", body: "0123456789")
-            self.refuse(stage, for: .seconds(1))
-            #expect(try self.serve(stage).map { $0.hasSuffix("\r\n\r\n0123456789") } == [true])
+        try self.runScript { harness in
+            let client = try self.sendRequest(harness, "POST", body: "0123456789")
+            self.refuse(harness, for: .seconds(1))
+            #expect(try self.serve(harness).map { $0.hasSuffix("\r\n\r\n0123456789") } == [true])
             #expect(client.takeText().hasPrefix("HTTP/1.1 200 "))
         }
     }
@@ -102,12 +102,12 @@ import Testing
         "the request fails after 3 s or the configured wait",
         arguments: [("", 3), (", retries: {wait: 1s}", 1)]
     )
-    func inVain(keys: String, seconds: Int) throws {
-        try self.play(keys) { stage in
-            let client = try self.ask(stage)
-            self.refuse(stage, for: .seconds(seconds) - .milliseconds(100))
+    func timeout(keys: String, seconds: Int) throws {
+        try self.runScript(keys) { harness in
+            let client = try self.sendRequest(harness)
+            self.refuse(harness, for: .seconds(seconds) - .milliseconds(100))
             #expect(client.text.isEmpty)
-            self.refuse(stage, for: .milliseconds(200))
+            self.refuse(harness, for: .milliseconds(200))
             #expect(client.takeText().contains("error=connection_refused"))
         }
     }
@@ -120,83 +120,83 @@ import Testing
         ]
     )
     func off(keys: String) throws {
-        try self.play(", \(keys)") { stage in
-            let client = try self.ask(stage)
-            stage.refuse()
-            #expect(client.takeText().hasPrefix("HTTP/1.1 502 ") && stage.connector.openings.isEmpty)
+        try self.runScript(", \(keys)") { harness in
+            let client = try self.sendRequest(harness)
+            harness.refuse()
+            #expect(client.takeText().hasPrefix("HTTP/1.1 502 ") && harness.connector.pendingConnects.isEmpty)
         }
     }
 
     @Test("requests fail immediately after 10 s of outage, and wait again in the next outage")
     func longOutage() throws {
-        try self.play { stage in
-            _ = try self.ask(stage)
-            self.refuse(stage, for: .milliseconds(10_100))
-            let late = try self.ask(stage)
-            stage.refuse()
+        try self.runScript { harness in
+            _ = try self.sendRequest(harness)
+            self.refuse(harness, for: .milliseconds(10_100))
+            let late = try self.sendRequest(harness)
+            harness.refuse()
             #expect(late.takeText().hasPrefix("HTTP/1.1 502 "))
-            let served = try self.ask(stage)
-            _ = try self.serve(stage)
+            let served = try self.sendRequest(harness)
+            _ = try self.serve(harness)
             #expect(served.takeText().hasPrefix("HTTP/1.1 200 "))
-            for wire in stage.pool.backends[0].idle { wire.close() }
-            stage.settle()
-            let next = try self.ask(stage)
-            stage.refuse()
+            for wire in harness.pool.backends[0].idle { wire.close() }
+            harness.settle()
+            let next = try self.sendRequest(harness)
+            harness.refuse()
             #expect(next.text.isEmpty)
-            _ = try self.serve(stage)
+            _ = try self.serve(harness)
             #expect(next.takeText().hasPrefix("HTTP/1.1 200 "))
         }
     }
 
     @Test("a request that reached a backend is not resent to it", arguments: ["GET", "POST"])
     func sent(method: String) throws {
-        try self.play { stage in
-            let client = try self.ask(stage, method)
-            let backend = try #require(try stage.accept())
+        try self.runScript { harness in
+            let client = try self.sendRequest(harness, method)
+            let backend = try #require(try harness.accept())
             #expect(backend.takeText().hasPrefix(method))
             backend.close()
-            stage.settle()
-            #expect(client.takeText().hasPrefix("HTTP/1.1 502 ") && stage.connector.openings.isEmpty)
+            harness.settle()
+            #expect(client.takeText().hasPrefix("HTTP/1.1 502 ") && harness.connector.pendingConnects.isEmpty)
         }
     }
 
     @Test("a request waiting on an empty pool goes to the first backend added")
     func noneListed() throws {
-        try self.play { stage in
-            let supervisor = stage.server.state.withLockedValue { $0.supervisors[0] }
+        try self.runScript { harness in
+            let supervisor = harness.server.state.withLockedValue { $0.supervisors[0] }
             let backends = supervisor.backends.map(\.configured)
             supervisor.change(to: []) { _ in nil }
-            stage.settle()
-            let client = try self.ask(stage)
-            stage.pass(.seconds(2))
-            #expect(client.text.isEmpty && stage.connector.openings.isEmpty)
+            harness.settle()
+            let client = try self.sendRequest(harness)
+            harness.advanceTime(.seconds(2))
+            #expect(client.text.isEmpty && harness.connector.pendingConnects.isEmpty)
             supervisor.change(to: backends) { _ in nil }
-            stage.settle()
-            #expect(stage.connector.openings.count == 1)
-            _ = try self.serve(stage)
+            harness.settle()
+            #expect(harness.connector.pendingConnects.count == 1)
+            _ = try self.serve(harness)
             #expect(client.takeText().hasPrefix("HTTP/1.1 200 "))
         }
     }
 
     @Test("a waiting request moves to the reloaded pool")
     func reload() throws {
-        try self.play { stage in
-            let client = try self.ask(stage)
-            stage.refuse()
-            try stage.reload(Self.configuration(", keepalive: 5"))
-            _ = try self.serve(stage)
+        try self.runScript { harness in
+            let client = try self.sendRequest(harness)
+            harness.refuse()
+            try harness.reload(Self.configuration(", keepalive: 5"))
+            _ = try self.serve(harness)
             #expect(client.takeText().hasPrefix("HTTP/1.1 200 "))
         }
     }
 
     @Test("a request stops waiting when its client disconnects", arguments: [false, true])
     func gone(isHalfClosed: Bool) throws {
-        try self.play { stage in
-            let client = try self.ask(stage)
-            stage.refuse()
+        try self.runScript { harness in
+            let client = try self.sendRequest(harness)
+            harness.refuse()
             if isHalfClosed { client.finish() } else { client.close() }
-            stage.settle()
-            #expect(stage.pool.shared.outage.waiting == 0 && client.text.hasPrefix("HTTP/1.1 502 ") == isHalfClosed)
+            harness.settle()
+            #expect(harness.pool.shared.outage.waiting == 0 && client.text.hasPrefix("HTTP/1.1 502 ") == isHalfClosed)
         }
     }
 }

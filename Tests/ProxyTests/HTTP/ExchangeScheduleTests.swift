@@ -29,8 +29,8 @@ import Testing
             let seed = UInt64(part * 100 + number)
             var schedule = try Schedule(seed: seed, pools: pools)
             try schedule.run()
-            for fault in schedule.faults { Issue.record("seed \(seed): \(fault)") }
-            if !schedule.faults.isEmpty { return }
+            for fault in schedule.violations { Issue.record("seed \(seed): \(fault)") }
+            if !schedule.violations.isEmpty { return }
         }
     }
 
@@ -44,7 +44,7 @@ import Testing
             /// The unsent body bytes of the last request.
             var bodyLeft = 0
             /// Whether the client has closed or half-closed its connection.
-            var hasLeft = false
+            var hasClosed = false
         }
 
         /// A backend connection and the requests received on it.
@@ -54,26 +54,26 @@ import Testing
             var answered = 0
         }
 
-        private let stage: ProxyHarness
+        private let harness: ProxyHarness
         private let pools: [Configuration]
         private var random: FastGenerator
         private var clients: [Client] = []
         private var backends: [Backend] = []
         /// For each request, whether it may be repeated and how many backends received it.
         private var requests: [(mayRepeat: Bool, sent: Int)] = []
-        private(set) var faults: [String] = []
+        private(set) var violations: [String] = []
 
         init(seed: UInt64, pools: [Configuration]) throws {
             self.random = FastGenerator(seed: seed)
             self.pools = pools
-            self.stage = try ProxyHarness(pools[Int(seed) % pools.count])
+            self.harness = try ProxyHarness(pools[Int(seed) % pools.count])
         }
 
         mutating func run() throws {
             for _ in 0..<40 {
                 try self.step()
-                self.stage.settle()
-                self.look()
+                self.harness.settle()
+                self.collectBackendRequests()
             }
             try self.finish()
             self.check()
@@ -81,12 +81,12 @@ import Testing
 
         private mutating func step() throws {
             switch self.random.below(20) {
-            case 0..<3: self.clients.append(Client(wire: try self.stage.client()))
+            case 0..<3: self.clients.append(Client(wire: try self.harness.client()))
             case 3..<8: self.clientActs()
-            case 8..<11: if let wire = try self.stage.accept() { self.backends.append(Backend(wire: wire)) }
-            case 11: self.stage.refuse()
+            case 8..<11: if let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
+            case 11: self.harness.refuse()
             case 12..<17: self.backendActs()
-            case 17, 18: self.stage.pass(.milliseconds(self.random.below(1_500)))
+            case 17, 18: self.harness.advanceTime(.milliseconds(self.random.below(1_500)))
             default: try self.operatorActs()
             }
         }
@@ -100,11 +100,11 @@ import Testing
             case 1, 2: wire.resume()
             case 3:
                 wire.close()
-                self.clients[index].hasLeft = true
+                self.clients[index].hasClosed = true
             case 4:
                 wire.finish()
-                self.clients[index].hasLeft = true
-            default: if !self.clients[index].hasLeft { self.sendRequest(index) }
+                self.clients[index].hasClosed = true
+            default: if !self.clients[index].hasClosed { self.sendRequest(index) }
             }
         }
 
@@ -138,29 +138,29 @@ import Testing
             case 3, 4: wire.resume()
             // A partial head, followed by a timeout or a close.
             case 5 where isAsked: wire.send("HTTP/1.1 200")
-            case 6 where isAsked: self.answer(index, "HTTP/1.1 503 Busy\r\nContent-Length: 1\r\n\r\nb")
-            case 7 where isAsked: self.answer(index, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart")
+            case 6 where isAsked: self.respond(index, "HTTP/1.1 503 Busy\r\nContent-Length: 1\r\n\r\nb")
+            case 7 where isAsked: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart")
             case 8 where isAsked:
-                self.answer(index, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
-            case _ where isAsked: self.answer(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+                self.respond(index, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+            case _ where isAsked: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
             default: break
             }
         }
 
-        private mutating func answer(_ index: Int, _ text: String) {
+        private mutating func respond(_ index: Int, _ text: String) {
             self.backends[index].answered += 1
             self.backends[index].wire.send(text)
         }
 
         private mutating func operatorActs() throws {
             switch self.random.below(3) {
-            case 0: try self.stage.reload(self.random.element(self.pools))
-            case 1: self.stage.publish(down: [self.random.below(3)])
-            default: self.stage.publish(down: [])
+            case 0: try self.harness.reload(self.random.element(self.pools))
+            case 1: self.harness.publish(down: [self.random.below(3)])
+            default: self.harness.publish(down: [])
             }
         }
 
-        private mutating func look() {
+        private mutating func collectBackendRequests() {
             for index in self.backends.indices {
                 let text = self.backends[index].wire.takeText()
                 for line in text.split(separator: "\r\n") where line.hasSuffix(" HTTP/1.1") {
@@ -169,44 +169,44 @@ import Testing
                     if let number = path.flatMap({ Int($0) }) { self.requests[number].sent += 1 }
                 }
             }
-            if self.stage.inFlight.contains(where: { $0 < 0 }) { self.faults.append("a place was given back twice") }
+            if self.harness.inFlight.contains(where: { $0 < 0 }) { self.violations.append("a place was given back twice") }
         }
 
         /// Runs all remaining exchanges to completion or timeout.
         private mutating func finish() throws {
             for client in self.clients { client.wire.resume() }
             for backend in self.backends { backend.wire.resume() }
-            self.stage.publish(down: [])
+            self.harness.publish(down: [])
             for _ in 0..<8 {
-                while let wire = try self.stage.accept() { self.backends.append(Backend(wire: wire)) }
-                self.look()
+                while let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
+                self.collectBackendRequests()
                 for index in self.backends.indices where self.backends[index].answered < self.backends[index].heads {
-                    self.answer(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+                    self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
                 }
-                self.stage.pass(.seconds(20), step: .milliseconds(200))
-                self.look()
+                self.harness.advanceTime(.seconds(20), step: .milliseconds(200))
+                self.collectBackendRequests()
             }
         }
 
         private mutating func check() {
-            if self.stage.inFlight != [0, 0, 0] { self.faults.append("in flight at the end: \(self.stage.inFlight)") }
-            if self.stage.worker.exchangeCount != 0 {
-                self.faults.append("\(self.stage.worker.exchangeCount) exchanges are left")
+            if self.harness.inFlight != [0, 0, 0] { self.violations.append("in flight at the end: \(self.harness.inFlight)") }
+            if self.harness.worker.exchangeCount != 0 {
+                self.violations.append("\(self.harness.worker.exchangeCount) exchanges are left")
             }
-            if self.stage.worker.heldBytes != 0 { self.faults.append("\(self.stage.worker.heldBytes) bytes are held") }
+            if self.harness.worker.bufferedBytes != 0 { self.violations.append("\(self.harness.worker.bufferedBytes) bytes are held") }
             for client in self.clients {
-                let answers = client.wire.text.components(of: "HTTP/1.1 ")
+                let responses = client.wire.text.components(of: "HTTP/1.1 ")
                 let count = client.requests.count
-                if answers > count { self.faults.append("\(answers) answers to \(count) requests") }
+                if responses > count { self.violations.append("\(responses) answers to \(count) requests") }
                 // An open connection must have a response for every request.
-                if !client.wire.isClosed, !client.hasLeft, client.bodyLeft == 0, answers < count {
-                    self.faults.append("\(answers) answers to \(count) requests on an open connection")
+                if !client.wire.isClosed, !client.hasClosed, client.bodyLeft == 0, responses < count {
+                    self.violations.append("\(responses) answers to \(count) requests on an open connection")
                 }
             }
             for (number, request) in self.requests.enumerated() where request.sent > (request.mayRepeat ? 5 : 1) {
-                self.faults.append("request \(number) was sent \(request.sent) times")
+                self.violations.append("request \(number) was sent \(request.sent) times")
             }
-            self.stage.end()
+            self.harness.end()
         }
     }
 }

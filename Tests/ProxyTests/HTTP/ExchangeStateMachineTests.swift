@@ -17,7 +17,7 @@ import Testing
         return machine
     }
 
-    @Test func one_exchange_after_another_on_a_kept_connection() {
+    @Test func sequential_exchanges_on_a_keep_alive_connection() {
         var machine = Machine()
         #expect(!machine.isActive)
         for reused in [false, true] {
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func a_request_leaves_a_backend_that_went_down_only_where_that_is_safe() {
+    @Test func request_fails_over_from_a_down_backend_only_when_safe() {
         func leaves(idempotent: Bool = true, body: Bool = false, after step: (inout Machine) -> Void = { _ in }) -> Bool
         {
             var machine = machine(idempotent: idempotent, body: body)
@@ -60,35 +60,35 @@ import Testing
         )
         #expect(!leaves { _ = $0.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: false) })
         #expect(!leaves { $0.queued() })
-        #expect(!leaves { for _ in 1..<RetryRules.usualAttempts { $0.attached(reused: false) } })
+        #expect(!leaves { for _ in 1..<RetryRules.defaultAttempts { $0.attached(reused: false) } })
     }
 
-    @Test func a_request_forgets_the_one_before_it() {
+    @Test func new_request_resets_the_state() {
         var machine = machine(idempotent: false, body: true, keepAlive: false, http10: true)
-        for _ in 0..<RetryRules.usualAttempts { machine.connecting() }
+        for _ in 0..<RetryRules.defaultAttempts { machine.connecting() }
         machine.bodySentWithoutCopy()
         _ = machine.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: true)
         _ = machine.responseEnded(unreadBytes: false)
         machine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: true, isHTTP10: false)
         #expect(machine.isReplayable && !machine.closeAfterResponse && machine.request == .complete)
         machine.attached(reused: true)
-        #expect(machine.attemptFailed(.closed) == .retryFresh)
+        #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
         machine.attached(reused: false)
         let interim = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
         #expect(interim == .forwardInterim)
-        #expect(machine.ownAnswer(closing: false, draining: false) == false)
+        #expect(machine.localResponseBegan(closing: false, draining: false) == false)
         #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: false, downstream: .keep))
     }
 
     // MARK: Attempts
 
     @Test(arguments: [true, false], [true, false])
-    func a_connection_that_failed_is_tried_elsewhere_whatever_the_request(idempotent: Bool, sentWithoutCopy: Bool) {
+    func connect_failure_is_retried_for_any_request(idempotent: Bool, sentWithoutCopy: Bool) {
         var machine = machine(idempotent: idempotent, body: true)
         if sentWithoutCopy { machine.bodySentWithoutCopy() }
         machine.connecting()
         #expect(machine.upstream == .connecting)
-        #expect(machine.attemptFailed(.connect(.connectionRefused)) == .retryElsewhere)
+        #expect(machine.attemptFailed(.connect(.connectionRefused)) == .retryOnOtherBackend)
         #expect(machine.upstream == .none)
     }
 
@@ -101,18 +101,18 @@ import Testing
     }
 
     static let closed = [
-        Closed(idempotent: true, replayable: true, reused: true, action: .retryFresh),
-        Closed(idempotent: true, replayable: true, reused: false, action: .retryElsewhere),
-        Closed(idempotent: true, replayable: false, reused: true, action: .answer(.connectionTerminated)),
-        Closed(idempotent: true, replayable: false, reused: false, action: .answer(.connectionTerminated)),
-        Closed(idempotent: false, replayable: true, reused: true, action: .answer(.connectionTerminated)),
-        Closed(idempotent: false, replayable: true, reused: false, action: .answer(.connectionTerminated)),
-        Closed(idempotent: false, replayable: false, reused: true, action: .answer(.connectionTerminated)),
-        Closed(idempotent: false, replayable: false, reused: false, action: .answer(.connectionTerminated)),
+        Closed(idempotent: true, replayable: true, reused: true, action: .retryOnNewConnection),
+        Closed(idempotent: true, replayable: true, reused: false, action: .retryOnOtherBackend),
+        Closed(idempotent: true, replayable: false, reused: true, action: .respond(.connectionTerminated)),
+        Closed(idempotent: true, replayable: false, reused: false, action: .respond(.connectionTerminated)),
+        Closed(idempotent: false, replayable: true, reused: true, action: .respond(.connectionTerminated)),
+        Closed(idempotent: false, replayable: true, reused: false, action: .respond(.connectionTerminated)),
+        Closed(idempotent: false, replayable: false, reused: true, action: .respond(.connectionTerminated)),
+        Closed(idempotent: false, replayable: false, reused: false, action: .respond(.connectionTerminated)),
     ]
 
     @Test(arguments: closed)
-    func a_connection_that_closed_is_tried_again_where_the_request_may_be_repeated(row: Closed) {
+    func closed_connection_is_retried_only_for_repeatable_requests(row: Closed) {
         var machine = machine(idempotent: row.idempotent, body: true)
         machine.attached(reused: row.reused)
         if !row.replayable { machine.bodySentWithoutCopy() }
@@ -120,77 +120,77 @@ import Testing
         #expect(machine.upstream == .none)
     }
 
-    @Test func a_request_that_was_not_looked_at_is_sent_again_whatever_it_is() {
+    @Test func refused_stream_is_retried_for_any_method() {
         var machine = machine(idempotent: false, body: true)
         machine.attached(reused: false)
-        #expect(machine.attemptFailed(.refused) == .retryFresh)
+        #expect(machine.attemptFailed(.refused) == .retryOnNewConnection)
         machine.attached(reused: false)
         machine.bodySentWithoutCopy()
-        #expect(machine.attemptFailed(.refused) == .answer(.connectionTerminated))
+        #expect(machine.attemptFailed(.refused) == .respond(.connectionTerminated))
     }
 
-    @Test func a_fresh_connection_that_closed_leads_elsewhere_even_after_a_reused_one() {
+    @Test func new_connection_closing_after_a_stale_one_retries_another_backend() {
         var machine = machine()
         machine.attached(reused: true)
-        #expect(machine.attemptFailed(.closed) == .retryFresh)
+        #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
         machine.connecting()
         machine.attached(reused: false)
-        #expect(machine.attemptFailed(.closed) == .retryElsewhere)
+        #expect(machine.attemptFailed(.closed) == .retryOnOtherBackend)
     }
 
     @Test func attempts_have_a_limit() {
         for failure in [Machine.AttemptFailure.connect(.connectTimeout), .closed] {
             var machine = machine()
-            for attempt in 1...RetryRules.usualAttempts {
+            for attempt in 1...RetryRules.defaultAttempts {
                 machine.connecting()
                 // Connecting and attaching are one attempt.
                 if failure == .closed { machine.attached(reused: false) }
-                let last = Machine.FailureAction.answer(failure.reason)
-                #expect(machine.attemptFailed(failure) == (attempt < RetryRules.usualAttempts ? .retryElsewhere : last))
+                let last = Machine.FailureAction.respond(failure.reason)
+                #expect(machine.attemptFailed(failure) == (attempt < RetryRules.defaultAttempts ? .retryOnOtherBackend : last))
             }
         }
     }
 
     @Test func leased_connections_count_as_attempts() {
         var machine = machine()
-        for attempt in 1...RetryRules.usualAttempts {
+        for attempt in 1...RetryRules.defaultAttempts {
             machine.attached(reused: true)
-            let isLast = attempt == RetryRules.usualAttempts
+            let isLast = attempt == RetryRules.defaultAttempts
             // A close counts as a stale connection only once.
-            let next = attempt == 1 ? Machine.FailureAction.retryFresh : .retryElsewhere
-            #expect(machine.attemptFailed(.closed) == (isLast ? .answer(.connectionTerminated) : next))
+            let next = attempt == 1 ? Machine.FailureAction.retryOnNewConnection : .retryOnOtherBackend
+            #expect(machine.attemptFailed(.closed) == (isLast ? .respond(.connectionTerminated) : next))
         }
     }
 
-    @Test func an_exchange_that_was_reset_had_no_stale_connection() {
+    @Test func stream_reset_is_not_a_stale_connection() {
         var machine = machine()
         machine.attached(reused: true)
-        #expect(machine.attemptFailed(.reset) == .retryElsewhere)
+        #expect(machine.attemptFailed(.reset) == .retryOnOtherBackend)
         var order = self.machine(idempotent: false)
         order.attached(reused: true)
-        #expect(order.attemptFailed(.reset) == .answer(.connectionTerminated))
+        #expect(order.attemptFailed(.reset) == .respond(.connectionTerminated))
     }
 
-    @Test func waiting_is_no_attempt() {
+    @Test func queueing_is_not_an_attempt() {
         var machine = machine()
-        for _ in 0..<(2 * RetryRules.usualAttempts) {
+        for _ in 0..<(2 * RetryRules.defaultAttempts) {
             machine.queued()
             #expect(machine.upstream == .queued)
             machine.detached()
             #expect(machine.upstream == .none)
         }
         machine.connecting()
-        #expect(machine.attemptFailed(.connect(.connectionRefused)) == .retryElsewhere)
+        #expect(machine.attemptFailed(.connect(.connectionRefused)) == .retryOnOtherBackend)
     }
 
-    @Test func the_answer_names_the_last_failure() {
+    @Test func error_reason_is_the_last_failure() {
         #expect(Machine.AttemptFailure.connect(.backendUnreachable).reason == .backendUnreachable)
         #expect(Machine.AttemptFailure.closed.reason == .connectionTerminated)
     }
 
     // MARK: Heads
 
-    @Test func interim_heads_go_to_clients_that_know_them() {
+    @Test func interim_heads_are_forwarded_for_http_1_1() {
         for status in [100, 102, 103, 199] {
             var machine = machine()
             machine.attached(reused: true)
@@ -198,7 +198,7 @@ import Testing
             #expect(action == .forwardInterim)
             #expect(machine.response == .pending && !machine.closeAfterResponse)
             // Part of the response was forwarded, so the request must not be retried.
-            #expect(machine.attemptFailed(.closed) == .answer(.connectionTerminated))
+            #expect(machine.attemptFailed(.closed) == .respond(.connectionTerminated))
         }
     }
 
@@ -213,28 +213,28 @@ import Testing
         )
     }
 
-    @Test func a_backend_may_not_switch_protocols() {
+    @Test func unrequested_upgrade_is_invalid() {
         var machine = machine()
         #expect(machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false) == .invalid)
     }
 
-    @Test func a_backend_that_was_asked_may_change_the_protocol() {
+    @Test func requested_upgrade_is_accepted() {
         var machine = machine()
-        machine.protocolWanted()
+        machine.upgradeRequested()
         machine.attached(reused: true)
         let early = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
         #expect(early == .forwardInterim)
         let head = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
-        #expect(head == .changeProtocol)
+        #expect(head == .upgrade)
         // The backend may still have switched to the wrong protocol.
         #expect(machine.request == .complete && machine.response == .pending && !machine.isTunnel)
-        #expect(machine.ownAnswer(closing: false, draining: false) == false)
+        #expect(machine.localResponseBegan(closing: false, draining: false) == false)
     }
 
     @Test(arguments: [true, false], [true, false])
     func a_tunnel_ends_with_both_connections(clientFinishes: Bool, backendFinishes: Bool) {
         var machine = machine()
-        machine.protocolWanted()
+        machine.upgradeRequested()
         machine.attached(reused: true)
         _ = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
         machine.tunnelOpened()
@@ -250,12 +250,12 @@ import Testing
         #expect(machine.isTunnel && !machine.isActive)
     }
 
-    @Test func to_have_asked_counts_for_one_request() {
+    @Test func upgrade_request_does_not_carry_over() {
         var machine = machine()
-        machine.protocolWanted()
+        machine.upgradeRequested()
         machine.attached(reused: false)
-        let refusal = machine.responseHead(status: 426, keepAlive: true, endsByClosing: false, draining: false)
-        #expect(refusal == .forward(close: false))
+        let rejection = machine.responseHead(status: 426, keepAlive: true, endsByClosing: false, draining: false)
+        #expect(rejection == .forward(close: false))
         #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: true, downstream: .keep))
         machine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: true, isHTTP10: false)
         machine.attached(reused: true)
@@ -264,7 +264,7 @@ import Testing
 
     @Test func interim_heads_have_a_limit() {
         var machine = machine()
-        for _ in 0..<Machine.interimMax {
+        for _ in 0..<Machine.maxInterimResponses {
             let action = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
             #expect(action == .forwardInterim)
         }
@@ -274,7 +274,7 @@ import Testing
     // MARK: Ends
 
     @Test(arguments: 0..<64)
-    func connections_end_or_stay_as_the_whole_exchange_demands(bits: Int) {
+    func keep_alive_depends_on_the_whole_exchange(bits: Int) {
         func bit(_ index: Int) -> Bool { bits >> index & 1 == 1 }
         let (client, backend, byClosing) = (bit(0), bit(1), bit(2))
         let (draining, unfinished, unread) = (bit(3), bit(4), bit(5))
@@ -289,7 +289,7 @@ import Testing
         #expect(end.downstream == (!close ? .keep : unfinished || unread ? .linger : .close))
     }
 
-    @Test func a_body_that_ends_during_the_response_still_ends_the_connection_as_announced() {
+    @Test func connection_close_holds_if_the_body_ends_during_the_response() {
         var machine = machine(body: true)
         machine.attached(reused: false)
         let head = machine.responseHead(status: 413, keepAlive: true, endsByClosing: false, draining: false)
@@ -299,18 +299,18 @@ import Testing
     }
 
     @Test(arguments: [true, false], [true, false])
-    func own_answers_say_whether_the_connection_ends(closing: Bool, draining: Bool) {
+    func local_responses_signal_connection_close(closing: Bool, draining: Bool) {
         for (body, ended) in [(false, false), (true, false), (true, true)] {
             var machine = machine(body: body)
             if ended { machine.requestEnded() }
             let isUnfinished = body && !ended
             let close = closing || draining || isUnfinished
-            #expect(machine.ownAnswer(closing: closing, draining: draining) == close)
+            #expect(machine.localResponseBegan(closing: closing, draining: draining) == close)
             let end = machine.responseEnded(unreadBytes: false)
             #expect(end == .init(keepUpstream: false, downstream: !close ? .keep : isUnfinished ? .linger : .close))
         }
         var machine = machine(keepAlive: false)
-        #expect(machine.ownAnswer(closing: closing, draining: draining) == true)
+        #expect(machine.localResponseBegan(closing: closing, draining: draining) == true)
     }
 
     @Test func an_aborted_exchange_ends_its_connection() {

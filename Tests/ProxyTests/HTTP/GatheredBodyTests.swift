@@ -13,7 +13,7 @@ import Testing
         (listener: "routes: [{match: {body: {regex: gold}}, pool: other}, {pool: web}]", pool: ""),
     ]
 
-    private func stage(_ reason: (listener: String, pool: String)) throws -> ProxyHarness {
+    private func harness(_ reason: (listener: String, pool: String)) throws -> ProxyHarness {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", \(reason.listener)}}
             pools:
@@ -23,73 +23,73 @@ import Testing
         return try ProxyHarness(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
     }
 
-    private func end(_ stage: ProxyHarness) {
-        stage.end()
-        #expect(stage.inFlight == [0] && stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
+    private func end(_ harness: ProxyHarness) {
+        harness.end()
+        #expect(harness.inFlight == [0] && harness.worker.exchangeCount == 0 && harness.worker.bufferedBytes == 0)
     }
 
     @Test("Content-Length replaces chunked encoding, and a pipelined request is preserved", arguments: 0..<2)
     func chunks(reason: Int) throws {
-        let stage = try self.stage(Self.reasons[reason])
-        let client = try stage.client()
+        let harness = try self.harness(Self.reasons[reason])
+        let client = try harness.client()
         for part in [
             Self.head + "5\r\nhel", "lo\r\n6;a=b\r\n world\r\n",
             "0\r\n\r\nGET /next HTTP/1.1\r\nHost: a\r\n\r\n",
         ] {
-            #expect(stage.connector.openings.isEmpty)
+            #expect(harness.connector.pendingConnects.isEmpty)
             client.send(part)
-            stage.settle()
+            harness.settle()
         }
-        let backend = try #require(try stage.accept())
+        let backend = try #require(try harness.accept())
         #expect(backend.text.contains("\r\nContent-Length: 11\r\n") && !backend.text.contains("chunked"))
         #expect(backend.takeText().hasSuffix("\r\n\r\nhello world"))
         backend.send(Self.ok)
-        stage.settle()
+        harness.settle()
         #expect(backend.takeText().hasPrefix("GET /next "))
         backend.send(Self.ok)
-        stage.settle()
+        harness.settle()
         #expect(client.takeText().ranges(of: "HTTP/1.1 200 ").count == 2)
-        self.end(stage)
+        self.end(harness)
     }
 
     @Test("a body with trailers stays chunked", arguments: 0..<2)
     func trailers(reason: Int) throws {
-        let stage = try self.stage(Self.reasons[reason])
-        let client = try stage.client()
+        let harness = try self.harness(Self.reasons[reason])
+        let client = try harness.client()
         client.send(Self.head + "5\r\nhello\r\n0\r\nA: b\r\n\r\n")
-        stage.settle()
-        let backend = try #require(try stage.accept())
+        harness.settle()
+        let backend = try #require(try harness.accept())
         #expect(backend.text.contains("\r\nTransfer-Encoding: chunked\r\n") && !backend.text.contains("Content-Length"))
         #expect(backend.text.hasSuffix("hello\r\n0\r\nA: b\r\n\r\n"))
         backend.send(Self.ok)
-        stage.settle()
+        harness.settle()
         #expect(client.takeText().hasSuffix("ok"))
-        self.end(stage)
+        self.end(harness)
     }
 
     @Test("an empty body gets Content-Length 0", arguments: 0..<2)
     func empty(reason: Int) throws {
-        let stage = try self.stage(Self.reasons[reason])
-        let client = try stage.client()
+        let harness = try self.harness(Self.reasons[reason])
+        let client = try harness.client()
         client.send(Self.head + "0\r\n\r\n")
-        stage.settle()
-        let backend = try #require(try stage.accept())
+        harness.settle()
+        let backend = try #require(try harness.accept())
         #expect(backend.text.contains("\r\nContent-Length: 0\r\n") && backend.text.hasSuffix("\r\n\r\n"))
         backend.send(Self.ok)
-        stage.settle()
+        harness.settle()
         #expect(client.takeText().hasSuffix("ok") && !client.isClosed)
-        self.end(stage)
+        self.end(harness)
     }
 
     @Test("a mirrored request also gets Content-Length", arguments: ["5\r\nhello\r\n", ""])
     func mirror(chunks: String) throws {
         let route = "routes: [{mirror: {pool: other}, pool: web}]"
-        let stage = try self.stage((listener: route, pool: ", request_buffering: true"))
-        let client = try stage.client()
+        let harness = try self.harness((listener: route, pool: ", request_buffering: true"))
+        let client = try harness.client()
         client.send(Self.head + chunks + "0\r\n\r\n")
-        stage.settle()
-        let backend = try #require(try stage.accept(port: 1))
-        let copy = try #require(try stage.accept(port: 2))
+        harness.settle()
+        let backend = try #require(try harness.accept(port: 1))
+        let copy = try #require(try harness.accept(port: 2))
         for wire in [backend, copy] {
             #expect(wire.text.contains("\r\nContent-Length: \(chunks.isEmpty ? 0 : 5)\r\n"))
             #expect(
@@ -97,8 +97,8 @@ import Testing
             )
             wire.send(Self.ok)
         }
-        stage.settle()
+        harness.settle()
         #expect(client.takeText().hasSuffix("ok"))
-        self.end(stage)
+        self.end(harness)
     }
 }

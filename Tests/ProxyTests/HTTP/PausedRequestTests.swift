@@ -27,36 +27,36 @@ import Testing
         // The mirror is gone; another pool has its index; it has another index and address.
         ("auth web", []), ("auth web - other", []), ("auth web - - copies", [5]), ("auth web - other copies", [5]),
     ])
-    func a_copy_goes_to_the_mirror_of_its_route_or_nowhere(pools: String, copied: [Int]) throws {
+    func mirrored_request_goes_to_its_routes_pool_or_is_dropped(pools: String, copied: [Int]) throws {
         let route = "{forward_auth: {pool: auth}, mirror: {pool: copies}, pool: web}"
-        let stage = try ProxyHarness(try Self.configuration("auth web copies", route: route))
-        let client = try stage.client()
+        let harness = try ProxyHarness(try Self.configuration("auth web copies", route: route))
+        let client = try harness.client()
         client.send(Self.get)
-        stage.settle()
-        let service = try #require(try stage.accept(port: 1))
-        try stage.reload(try Self.configuration(pools, route: "{pool: web}"))
+        harness.settle()
+        let service = try #require(try harness.accept(port: 1))
+        try harness.reload(try Self.configuration(pools, route: "{pool: web}"))
         service.send(Self.ok)
-        stage.settle()
-        let backend = try #require(try stage.accept(port: 2))
+        harness.settle()
+        let backend = try #require(try harness.accept(port: 2))
         backend.send(Self.ok)
-        stage.settle()
+        harness.settle()
         #expect(client.takeText().hasPrefix("HTTP/1.1 200 "))
-        #expect(stage.connector.openings.map(\.port) == copied)
-        stage.end()
-        #expect(stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
+        #expect(harness.connector.pendingConnects.map(\.port) == copied)
+        harness.end()
+        #expect(harness.worker.exchangeCount == 0 && harness.worker.bufferedBytes == 0)
     }
 
-    @Test func a_body_that_decides_on_the_route_is_looked_at_by_the_new_routes() throws {
+    @Test func body_routing_uses_the_reloaded_routes() throws {
         let body = "{match: {body: {regex: gold}}, pool: "
-        let stage = try ProxyHarness(try Self.configuration("a b c", route: "\(body)c}, {pool: a}"))
-        let client = try stage.client()
+        let harness = try ProxyHarness(try Self.configuration("a b c", route: "\(body)c}, {pool: a}"))
+        let client = try harness.client()
         client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 8\r\n\r\ngold")
-        stage.settle()
-        #expect(stage.connector.openings.isEmpty)
-        try stage.reload(try Self.configuration("- b", route: "\(body)b}"))
+        harness.settle()
+        #expect(harness.connector.pendingConnects.isEmpty)
+        try harness.reload(try Self.configuration("- b", route: "\(body)b}"))
         client.send("fish")
-        stage.settle()
-        #expect(stage.connector.openings.map(\.port) == [2])
-        stage.end()
+        harness.settle()
+        #expect(harness.connector.pendingConnects.map(\.port) == [2])
+        harness.end()
     }
 }

@@ -15,7 +15,7 @@ struct RequestSlotsTests {
         let mayRetry = slots.acquire(from: retries)
         let mayRetryTwice = slots.acquire(from: retries)
         #expect([isAdmitted, mayRetry, mayRetryTwice] == [true, true, false])
-        #expect(slots.include(retries))
+        #expect(slots.contains(retries))
 
         slots.release(retries)
         #expect([requests.count, retries.count] == [1, 0])

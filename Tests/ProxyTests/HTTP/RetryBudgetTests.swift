@@ -17,19 +17,19 @@ import Testing
         #expect(later == [false, true])
     }
 
-    @Test func a_share_of_the_requests_comes_on_top() {
+    @Test func percentage_of_requests_adds_to_the_minimum() {
         var budget = RetryBudget(percent: 20, minimum: 1)
         for _ in 0..<50 { budget.requestBegan(now: 5 * Self.second) }
         let taken = (0..<20).count { _ in budget.take(now: 6 * Self.second) }
         #expect(taken == 11)
     }
 
-    @Test func without_a_bound_there_is_none() {
+    @Test func nil_percentage_is_unlimited() {
         var budget = RetryBudget(percent: nil, minimum: 0)
         #expect((0..<1_000).allSatisfy { _ in budget.take(now: 0) })
     }
 
-    @Test func event_loops_share_what_is_always_allowed() {
+    @Test func event_loops_split_the_minimum() {
         for loops in [1, 4, 256] {
             var budget = RetryBudget(percent: 0, loops: loops)
             let taken = (0..<1_000).count { _ in budget.take(now: 0) }
@@ -39,7 +39,7 @@ import Testing
 
     /// Compares the budget with a model that records the time of every request and retry.
     @Test(arguments: 0..<20)
-    func it_does_what_a_list_of_all_requests_does(seed: Int) {
+    func budget_matches_a_reference_model(seed: Int) {
         var random = FastGenerator(seed: UInt64(seed))
         let percent = random.below(101)
         let minimum = random.below(5)

@@ -17,31 +17,31 @@ import Testing
         machine.requestBegan(isIdempotent: idempotent, hasBody: body, keepAlive: true, isHTTP10: false)
         var rules = RetryRules()
         change(&rules)
-        machine.follow(rules)
+        machine.apply(rules)
         return machine
     }
 
-    @Test func only_named_reasons_count() {
+    @Test func only_configured_failures_are_retried() {
         var refused = self.machine { $0.onConnectFailure = false }
         refused.connecting()
-        #expect(refused.attemptFailed(.connect(.connectionRefused)) == .answer(.connectionRefused))
+        #expect(refused.attemptFailed(.connect(.connectionRefused)) == .respond(.connectionRefused))
         var reset = self.machine { $0.onReset = false }
         reset.attached(reused: false)
-        #expect(reset.attemptFailed(.closed) == .answer(.connectionTerminated))
+        #expect(reset.attemptFailed(.closed) == .respond(.connectionTerminated))
         reset = self.machine { $0.onConnectFailure = false }
         reset.attached(reused: false)
-        #expect(reset.attemptFailed(.closed) == .retryElsewhere)
+        #expect(reset.attemptFailed(.closed) == .retryOnOtherBackend)
     }
 
     @Test(arguments: 1...5)
-    func attempts_are_as_many_as_the_rules_say(attempts: Int) {
+    func attempt_limit_follows_the_rules(attempts: Int) {
         var machine = self.machine { $0.attemptsMax = attempts }
         for attempt in 1...attempts {
             machine.connecting()
             machine.attached(reused: false)
-            #expect(machine.canLeave == (attempt < attempts))
+            #expect(machine.canFailOver == (attempt < attempts))
             let isLast = attempt == attempts
-            #expect(machine.attemptFailed(.closed) == (isLast ? .answer(.connectionTerminated) : .retryElsewhere))
+            #expect(machine.attemptFailed(.closed) == (isLast ? .respond(.connectionTerminated) : .retryOnOtherBackend))
         }
     }
 
@@ -51,13 +51,13 @@ import Testing
             $0.onReset = false
         }
         machine.attached(reused: true)
-        #expect(machine.attemptFailed(.closed) == .retryFresh)
+        #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
         machine.connecting()
         machine.attached(reused: false)
-        #expect(machine.attemptFailed(.closed) == .answer(.connectionTerminated))
+        #expect(machine.attemptFailed(.closed) == .respond(.connectionTerminated))
     }
 
-    @Test func the_pool_is_asked_only_about_requests_that_would_go_on() {
+    @Test func budget_is_checked_only_for_otherwise_retriable_requests() {
         var asked = 0
         func isAffordable() -> Bool {
             asked += 1
@@ -66,16 +66,16 @@ import Testing
         var machine = self.machine()
         machine.connecting()
         // No backend has processed this request.
-        #expect(machine.attemptFailed(.connect(.connectTimeout), isAffordable: isAffordable()) == .retryElsewhere)
+        #expect(machine.attemptFailed(.connect(.connectTimeout), hasRetryBudget: isAffordable()) == .retryOnOtherBackend)
         machine.attached(reused: true)
-        #expect(machine.attemptFailed(.closed, isAffordable: isAffordable()) == .retryFresh)
+        #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .retryOnNewConnection)
         #expect(asked == 0)
         machine.attached(reused: false)
-        #expect(machine.attemptFailed(.closed, isAffordable: isAffordable()) == .answer(.connectionTerminated))
+        #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .respond(.connectionTerminated))
         #expect(asked == 1)
         var order = self.machine(idempotent: false)
         order.attached(reused: false)
-        #expect(order.attemptFailed(.closed, isAffordable: isAffordable()) == .answer(.connectionTerminated))
+        #expect(order.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .respond(.connectionTerminated))
         #expect(asked == 1)
     }
 
@@ -84,47 +84,47 @@ import Testing
             var machine = self.machine(idempotent: false) { $0.includesNonIdempotent = isAllowed }
             #expect(machine.isRepeatable == isAllowed)
             machine.attached(reused: false)
-            #expect(machine.canLeave == isAllowed)
-            #expect(machine.attemptFailed(.closed) == (isAllowed ? .retryElsewhere : .answer(.connectionTerminated)))
+            #expect(machine.canFailOver == isAllowed)
+            #expect(machine.attemptFailed(.closed) == (isAllowed ? .retryOnOtherBackend : .respond(.connectionTerminated)))
         }
     }
 
-    @Test func a_backend_is_left_only_as_long_as_nobody_sees_it() {
+    @Test func failover_is_allowed_only_while_invisible_to_the_client() {
         var machine = self.machine(body: true)
-        #expect(!machine.canLeave)
+        #expect(!machine.canFailOver)
         machine.connecting()
-        #expect(!machine.canLeave)
+        #expect(!machine.canFailOver)
         machine.attached(reused: false)
         // The rest of the body would have to be sent to both.
-        #expect(!machine.canLeave)
+        #expect(!machine.canFailOver)
         machine.requestEnded()
-        #expect(machine.canLeave)
+        #expect(machine.canFailOver)
         var informed = machine
         _ = informed.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
-        #expect(!informed.canLeave)
+        #expect(!informed.canFailOver)
         var answered = machine
         _ = answered.responseHead(status: 503, keepAlive: true, endsByClosing: false, draining: false)
-        #expect(!answered.canLeave)
+        #expect(!answered.canFailOver)
         machine.bodySentWithoutCopy()
-        #expect(!machine.canLeave)
+        #expect(!machine.canFailOver)
     }
 
-    @Test func a_return_to_a_backend_that_has_the_request_is_no_attempt() {
+    @Test func falling_back_to_an_earlier_attempt_is_not_a_new_attempt() {
         var machine = self.machine { $0.attemptsMax = 2 }
         machine.attached(reused: true)
         machine.detached()
         machine.connecting()
-        machine.returned()
+        machine.reattached()
         // The connection no longer counts as reused, so its close is a failure. Both attempts are spent.
-        #expect(machine.upstream == .attached(reused: false) && !machine.canLeave)
-        #expect(machine.attemptFailed(.closed) == .answer(.connectionTerminated))
+        #expect(machine.upstream == .attached(reused: false) && !machine.canFailOver)
+        #expect(machine.attemptFailed(.closed) == .respond(.connectionTerminated))
     }
 
-    @Test func the_next_request_has_the_usual_rules_again() {
+    @Test func next_request_resets_to_the_default_rules() {
         var machine = self.machine(idempotent: false) {
             $0.attemptsMax = 1
             $0.includesNonIdempotent = true
-            $0.looksAtAnswers = true
+            $0.retriesOnStatusOrTimeout = true
         }
         machine.aborted()
         machine.requestBegan(isIdempotent: false, hasBody: false, keepAlive: true, isHTTP10: false)
@@ -138,10 +138,10 @@ import Testing
         retries.attempts = 2
         retries.includesNonIdempotent = true
         let plan = RetryPolicy(retries)
-        #expect(plan.rules.looksAtAnswers && plan.rules.includesNonIdempotent && plan.rules.attemptsMax == 2)
-        #expect([200, 429, 500, 502, 503, 504].filter(plan.isReason(status:)) == [502, 503])
+        #expect(plan.rules.retriesOnStatusOrTimeout && plan.rules.includesNonIdempotent && plan.rules.attemptsMax == 2)
+        #expect([200, 429, 500, 502, 503, 504].filter(plan.isRetriable(status:)) == [502, 503])
         retries.statuses = []
         retries.perTryTimeout = .milliseconds(20)
-        #expect(RetryPolicy(retries).rules.looksAtAnswers && RetryPolicy(retries).tryTimeout == 20_000_000)
+        #expect(RetryPolicy(retries).rules.retriesOnStatusOrTimeout && RetryPolicy(retries).perTryTimeout == 20_000_000)
     }
 }

@@ -17,7 +17,7 @@ final class ProxyHarness {
     /// Opens connections to backends that a test accepts.
     final class FakeConnector: Connector {
         /// Connections that are being opened, with their ports.
-        var openings: [(port: Int, wire: FakeConnection)] = []
+        var pendingConnects: [(port: Int, wire: FakeConnection)] = []
 
         override func connect(
             to address: SocketAddress,
@@ -26,7 +26,7 @@ final class ProxyHarness {
             for worker: Worker
         ) -> Connection {
             let wire = FakeConnection()
-            self.openings.append((address.port ?? 0, wire))
+            self.pendingConnects.append((address.port ?? 0, wire))
             return wire
         }
     }
@@ -39,7 +39,7 @@ final class ProxyHarness {
 
     /// State shared by the node and the test, used only on the test's thread.
     private final class SharedState: @unchecked Sendable {
-        let clock = LoopClock(showing: 0)
+        let clock = LoopClock(manualTime: 0)
         let connector = FakeConnector()
     }
 
@@ -71,17 +71,17 @@ final class ProxyHarness {
         let (loop, shared) = (self.loop, SharedState())
         self.clock = shared.clock
         self.connector = shared.connector
-        let configuration = Self.playable(configuration)
+        let configuration = Self.sanitized(configuration)
         self.server = try ProxyServer(
             configuration: configuration,
             nodeName: "lb-1",
-            loops: WorkerFactory { log, answers, random in
+            loops: WorkerFactory { log, responses, random in
                 let worker = Worker(
                     index: 0,
                     eventLoop: loop,
                     seed: random.next(),
                     accessLog: log.map { LoopAccessLog($0) },
-                    answers: answers,
+                    errorResponses: responses,
                     clock: shared.clock,
                     connector: shared.connector
                 )
@@ -103,7 +103,7 @@ final class ProxyHarness {
     }
 
     /// Removes the settings that need sockets or write to the test's output.
-    private static func playable(_ configuration: Configuration) -> Configuration {
+    private static func sanitized(_ configuration: Configuration) -> Configuration {
         var configuration = configuration
         for index in configuration.pools.indices { configuration.pools[index].healthCheck = nil }
         if case .stdout = configuration.log.access { configuration.log.access = .off }
@@ -144,7 +144,7 @@ final class ProxyHarness {
         if let router = listener.settings.streamRouter {
             TCPProxyStream.begin(
                 on: wire,
-                entrance: ConnectionDispatcher(worker: self.worker, listener: listener),
+                dispatcher: ConnectionDispatcher(worker: self.worker, listener: listener),
                 router: router
             )
         } else {
@@ -158,10 +158,10 @@ final class ProxyHarness {
     /// Accepts the oldest pending backend connection, optionally only one to `port`.
     @discardableResult
     func accept(port: Int? = nil) throws -> FakeConnection? {
-        guard let index = self.connector.openings.firstIndex(where: { port == nil || $0.port == port }) else {
+        guard let index = self.connector.pendingConnects.firstIndex(where: { port == nil || $0.port == port }) else {
             return nil
         }
-        let wire = self.connector.openings.remove(at: index).wire
+        let wire = self.connector.pendingConnects.remove(at: index).wire
         self.wires.append(wire)
         wire.open()
         self.settle()
@@ -170,8 +170,8 @@ final class ProxyHarness {
 
     /// Refuses the oldest pending backend connection.
     func refuse() {
-        guard !self.connector.openings.isEmpty else { return }
-        let wire = self.connector.openings.removeFirst().wire
+        guard !self.connector.pendingConnects.isEmpty else { return }
+        let wire = self.connector.pendingConnects.removeFirst().wire
         self.wires.append(wire)
         wire.fail(IOError(errnoCode: 111, reason: "connect"))
         self.settle()
@@ -183,13 +183,13 @@ final class ProxyHarness {
     /// Reloads with a new configuration.
     func reload(_ configuration: Configuration) throws {
         let reload = self.beginReload(configuration)
-        while reload.isUnderWay { self.goOn() }
+        while reload.isInProgress { self.resumeTasks() }
         if let error = reload.error { throw error }
     }
 
     /// Starts a reload that advances with each call to ``resumeTasks()``.
     func beginReload(_ configuration: Configuration) -> HarnessReload {
-        let (reload, server, configuration) = (HarnessReload(), self.server, Self.playable(configuration))
+        let (reload, server, configuration) = (HarnessReload(), self.server, Self.sanitized(configuration))
         Task(executorPreference: self.executor) {
             do {
                 try await server.reload(configuration)
@@ -202,7 +202,7 @@ final class ProxyHarness {
     }
 
     /// Runs the node's tasks to their next `await`, and processes the resulting events.
-    func goOn() {
+    func resumeTasks() {
         _ = self.executor.step()
         self.settle()
     }
@@ -213,10 +213,10 @@ final class ProxyHarness {
         let present = supervisor.snapshot
         let isUsable = present.isUsable.indices.map { !down.contains($0) }
         let snapshot = PoolSnapshot(
-            roster: present.roster,
+            backendList: present.backendList,
             table: present.table,
             isUsable: isUsable,
-            takesNew: isUsable,
+            acceptsNewTraffic: isUsable,
             isDown: isUsable.map { !$0 },
             keepsConnections: isUsable,
             isDrained: present.isDrained,
@@ -227,9 +227,9 @@ final class ProxyHarness {
     }
 
     /// Waits for credential checks on other threads, then delivers their results.
-    func awaitFindings() {
-        while self.server.findings.isSeeking { usleep(20) }
-        self.loop.takeArrived()
+    func awaitAuthResults() {
+        while self.server.authCache.hasPendingChecks { usleep(20) }
+        self.loop.acceptCrossThreadTasks()
         self.settle()
     }
 
@@ -239,9 +239,9 @@ final class ProxyHarness {
     }
 
     /// Advances the clock, by default in steps of the timer resolution.
-    func pass(_ time: Duration, step: Duration = .milliseconds(10)) {
+    func advanceTime(_ time: Duration, step: Duration = .milliseconds(10)) {
         let end = self.clock.now + time.nanoseconds
-        self.awaitFindings()
+        self.awaitAuthResults()
         while self.clock.now < end {
             let next = min(end, self.clock.now + step.nanoseconds)
             self.clock.move(to: next)
@@ -264,8 +264,8 @@ final class ProxyHarness {
     func end() {
         for supervisor in self.server.state.withLockedValue({ $0.supervisors }) { supervisor.stop() }
         self.worker.stop()
-        self.wires += self.connector.openings.map(\.wire)
-        self.connector.openings = []
+        self.wires += self.connector.pendingConnects.map(\.wire)
+        self.connector.pendingConnects = []
         for wire in self.wires { wire.close() }
         self.settle()
         self.loop.end()
@@ -276,7 +276,7 @@ final class ProxyHarness {
 final class HarnessReload: Sendable {
     private let result = NIOLockedValueBox<(isOver: Bool, error: (any Error)?)>((false, nil))
 
-    var isUnderWay: Bool { !self.result.withLockedValue { $0.isOver } }
+    var isInProgress: Bool { !self.result.withLockedValue { $0.isOver } }
 
     /// The error that rejected the reload, if any.
     var error: (any Error)? { self.result.withLockedValue { $0.error } }

@@ -32,7 +32,7 @@ final class HarnessEventLoop: EventLoop, @unchecked Sendable {
     /// Enqueues the tasks from other threads.
     ///
     /// The test chooses when, to stay deterministic.
-    func takeArrived() { for task in self.arrived.withLockedValue({ $0.take() }) { self.inner.execute(task) } }
+    func acceptCrossThreadTasks() { for task in self.arrived.withLockedValue({ $0.take() }) { self.inner.execute(task) } }
 
     /// Advances the clock and runs the tasks that become due.
     func advance(to nanoseconds: UInt64) { self.inner.advanceTime(to: .uptimeNanoseconds(nanoseconds)) }

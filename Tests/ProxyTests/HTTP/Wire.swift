@@ -23,7 +23,7 @@ final class FakeConnection: Connection {
     private var isToldOfEnd = false
 
     private var waiting: [ByteBuffer] = []
-    private var isAsked = false
+    private var isReadRequested = false
     private var hasFinished = false
     private var isFinishTold = false
 
@@ -38,7 +38,7 @@ final class FakeConnection: Connection {
     func open() {
         guard !self.isClosed else { return }
         self.isOpen = true
-        self.user?.connected()
+        self.delegate?.connected()
         self.takeOutput()
     }
 
@@ -86,26 +86,26 @@ final class FakeConnection: Connection {
         if self.isClosed {
             guard !self.isToldOfEnd else { return false }
             self.isToldOfEnd = true
-            let user = self.user
-            self.user = nil
+            let user = self.delegate
+            self.delegate = nil
             user?.connectionEnded(self.failure)
             return true
         }
         if self.isRoomUntold {
             self.isRoomUntold = false
-            self.user?.becameWritable()
+            self.delegate?.becameWritable()
         } else if self.isOutputEndUntold {
             self.isOutputEndUntold = false
-            self.user?.outputEnded()
-        } else if self.isAsked, !self.waiting.isEmpty {
-            self.isAsked = false
-            self.user?.received(self.waiting.removeFirst())
-            if !self.isClosed { self.user?.readEnded() }
-        } else if self.isAsked, self.hasFinished, !self.isFinishTold {
+            self.delegate?.outputEnded()
+        } else if self.isReadRequested, !self.waiting.isEmpty {
+            self.isReadRequested = false
+            self.delegate?.received(self.waiting.removeFirst())
+            if !self.isClosed { self.delegate?.readEnded() }
+        } else if self.isReadRequested, self.hasFinished, !self.isFinishTold {
             self.isFinishTold = true
-            self.user?.inputEnded()
+            self.delegate?.inputEnded()
             if self.isOutputEnded { self.close() }
-            if !self.isClosed { self.user?.readEnded() }
+            if !self.isClosed { self.delegate?.readEnded() }
         } else {
             return false
         }
@@ -122,7 +122,7 @@ final class FakeConnection: Connection {
 
     override var needsFlush: Bool { !self.unsent.isEmpty }
     override var queuedBytes: Int { self.unsent.reduce(0) { $0 + $1.readableBytes } }
-    override var untakenBytes: Int { self.queuedBytes }
+    override var unacknowledgedBytes: Int { self.queuedBytes }
 
     private func takeOutput() {
         guard self.isOpen, !self.isClosed else { return }
@@ -140,7 +140,7 @@ final class FakeConnection: Connection {
 
     override func holdHandshake(_ isHeld: Bool) { self.isHandshakeHeld = isHeld }
 
-    override func read() { self.isAsked = true }
+    override func read() { self.isReadRequested = true }
 
     override var mayHaveMore: Bool { false }
 
@@ -162,6 +162,6 @@ final class FakeConnection: Connection {
 
     override func reset() { self.close() }
 
-    override var remotePlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0xC000_0201), port: 40_000) }
-    override var localPlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0xC000_0202), port: 80) }
+    override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0xC000_0201), port: 40_000) }
+    override var localEndpoint: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0xC000_0202), port: 80) }
 }

@@ -3,9 +3,9 @@ import Testing
 @testable import Proxy
 
 @Suite struct GoAwayStateMachineTests {
-    @Test func requestsStopTheWaitForOne() {
+    @Test func streamsSuspendTheIdleTimer() {
         var machine = GoAwayStateMachine()
-        #expect(machine.streamBegan() == .stopWaiting)
+        #expect(machine.streamBegan() == .cancelIdleTimer)
         #expect(machine.streamBegan() == .none)
         #expect(machine.streamEnded() == .none)
         #expect(machine.streamEnded() == .awaitRequest)
@@ -17,34 +17,34 @@ import Testing
         #expect(machine.deadlinePassed() == .close)
     }
 
-    @Test func aDrainSaysTwiceThatItEnds() {
+    @Test func drainSendsTwoGoAwayFrames() {
         var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
-        #expect(machine.drain() == .announceEnd)
+        #expect(machine.drain() == .sendGoAway)
         #expect(machine.drain() == .none)
         // This request was in transit when the GOAWAY was sent.
         #expect(machine.streamBegan() == .none)
         #expect(machine.streamEnded() == .none)
-        #expect(machine.deadlinePassed() == .refuse)
+        #expect(machine.deadlinePassed() == .sendFinalGoAway)
         #expect(machine.streamEnded() == .end)
         #expect(machine.deadlinePassed() == .close)
     }
 
-    @Test func aDrainWithoutRequestsWaitsForThoseOnTheirWay() {
+    @Test func idleDrainWaitsForRequestsInTransit() {
         var machine = GoAwayStateMachine()
-        #expect(machine.drain() == .announceEnd)
+        #expect(machine.drain() == .sendGoAway)
         #expect(machine.deadlinePassed() == .end)
     }
 
-    @Test func refusingLetsFinishWhatIsThere() {
+    @Test func finalGoAwayLetsOpenStreamsFinish() {
         var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
-        #expect(machine.refuse() == .refuse)
-        #expect(machine.refuse() == .none)
+        #expect(machine.refuseNewStreams() == .sendFinalGoAway)
+        #expect(machine.refuseNewStreams() == .none)
         #expect(machine.streamEnded() == .end)
     }
 
-    @Test func aClientThatEndsIsStillAnswered() {
+    @Test func halfClosedClientStillGetsResponses() {
         var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
         #expect(machine.inputClosed() == .none)
@@ -54,7 +54,7 @@ import Testing
         #expect(idle.inputClosed() == .close)
     }
 
-    @Test func aFailureEndsItOnce() {
+    @Test func failureEndsTheConnectionOnce() {
         var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
         #expect(machine.failed() == .end)

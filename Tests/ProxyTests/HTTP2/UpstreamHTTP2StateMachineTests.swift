@@ -4,68 +4,68 @@ import Testing
 
 @Suite struct UpstreamHTTP2StateMachineTests {
     @Test func exchangesShareAConnectionUpToItsLimit() {
-        var machine = UpstreamHTTP2StateMachine(most: 3)
-        #expect(machine.hasRoom)
+        var machine = UpstreamHTTP2StateMachine(maxStreams: 3)
+        #expect(machine.hasCapacity)
         machine.streamBegan()
         machine.opened()
         machine.streamBegan()
-        machine.limited(to: 2)
-        #expect(!machine.hasRoom)
+        machine.setLimit(to: 2)
+        #expect(!machine.hasCapacity)
         #expect(machine.streamEnded(keepsIdle: true) == .none)
-        #expect(machine.hasRoom && machine.isUsed)
+        #expect(machine.hasCapacity && machine.isUsed)
         // A backend that allows more changes nothing.
-        machine.limited(to: 100)
+        machine.setLimit(to: 100)
         machine.streamBegan()
         machine.streamBegan()
-        #expect(!machine.hasRoom)
+        #expect(!machine.hasCapacity)
     }
 
-    @Test func anIdleConnectionIsKeptWhereItMayBe() {
-        var machine = UpstreamHTTP2StateMachine(most: 3)
+    @Test func idleConnectionIsKeptIfAllowed() {
+        var machine = UpstreamHTTP2StateMachine(maxStreams: 3)
         machine.opened()
         machine.streamBegan()
         #expect(machine.streamEnded(keepsIdle: true) == .keep)
         machine.streamBegan()
         #expect(machine.streamEnded(keepsIdle: false) == .close)
-        #expect(!machine.hasRoom)
+        #expect(!machine.hasCapacity)
     }
 
-    @Test func aConnectionThatLeavesFinishesWhatItHas() {
-        var machine = UpstreamHTTP2StateMachine(most: 3)
+    @Test func drainingConnectionFinishesItsStreams() {
+        var machine = UpstreamHTTP2StateMachine(maxStreams: 3)
         machine.opened()
         machine.streamBegan()
         machine.streamBegan()
-        #expect(machine.leave() == .none)
-        #expect(!machine.hasRoom)
+        #expect(machine.drain() == .none)
+        #expect(!machine.hasCapacity)
         #expect(machine.streamEnded(keepsIdle: true) == .none)
         #expect(machine.streamEnded(keepsIdle: true) == .close)
-        #expect(machine.leave() == .none)
+        #expect(machine.drain() == .none)
     }
 
-    @Test func aBrokenConnectionAsksForNothingMore() {
-        var machine = UpstreamHTTP2StateMachine(most: 3)
+    @Test func closedConnectionNeedsNoFurtherAction() {
+        var machine = UpstreamHTTP2StateMachine(maxStreams: 3)
         machine.streamBegan()
         machine.closed()
         #expect(machine.streamEnded(keepsIdle: true) == .none)
-        #expect(machine.state == .closed && !machine.hasRoom)
+        #expect(machine.state == .closed && !machine.hasCapacity)
         machine.opened()
         #expect(machine.state == .closed)
     }
 
-    @Test func aConnectionHasSoManyStreamsInAll() {
-        var machine = UpstreamHTTP2StateMachine(most: 3, streamsLeft: 2)
+    @Test func connectionClosesWhenStreamIDsRunOut() {
+        var machine = UpstreamHTTP2StateMachine(maxStreams: 3, streamsLeft: 2)
         machine.opened()
         machine.streamBegan()
         #expect(machine.streamEnded(keepsIdle: true) == .keep)
         machine.streamBegan()
-        #expect(!machine.hasRoom)
+        #expect(!machine.hasCapacity)
         #expect(machine.streamEnded(keepsIdle: true) == .close)
     }
 
-    @Test func untilTheBackendSaysMoreItsLastLimitHolds() {
+    @Test func lastKnownLimitAppliesUntilSettingsArrive() {
         func room(most: Int, lastLimit: Int? = nil) -> Int {
-            var machine = UpstreamHTTP2StateMachine(most: most, lastLimit: lastLimit)
-            while machine.hasRoom { machine.streamBegan() }
+            var machine = UpstreamHTTP2StateMachine(maxStreams: most, lastLimit: lastLimit)
+            while machine.hasCapacity { machine.streamBegan() }
             return machine.streams
         }
         #expect(room(most: 50) == 50)

@@ -6,33 +6,33 @@ import Testing
     private static let second: UInt64 = 1_000_000_000
 
     /// Simulates a client that stalls for ten seconds before each chunk.
-    private func pace(_ parts: Int) -> MinimumRateTracker {
-        var pace = MinimumRateTracker(rate: 100, grace: 30 * Self.second)
+    private func tracker(_ parts: Int) -> MinimumRateTracker {
+        var tracker = MinimumRateTracker(rate: 100, grace: 30 * Self.second)
         for part in 0..<parts {
             let now = UInt64(part) * 10 * Self.second
-            pace.waitEnded(now: now)
-            pace.waitBegan(now: now)
+            tracker.waitEnded(now: now)
+            tracker.waitBegan(now: now)
         }
-        return pace
+        return tracker
     }
 
     @Test func a_trickle_is_too_slow_once_the_grace_is_over() {
-        #expect(!self.pace(4).isTooSlow(bytes: 0))
-        #expect(self.pace(5).isTooSlow(bytes: 999))
-        #expect(!self.pace(5).isTooSlow(bytes: 1_000))
-        #expect(self.pace(6).isTooSlow(bytes: 1_999))
+        #expect(!self.tracker(4).isTooSlow(bytes: 0))
+        #expect(self.tracker(5).isTooSlow(bytes: 999))
+        #expect(!self.tracker(5).isTooSlow(bytes: 1_000))
+        #expect(self.tracker(6).isTooSlow(bytes: 1_999))
     }
 
-    @Test func time_in_which_others_were_waited_for_does_not_count() {
-        var pace = MinimumRateTracker(rate: 100, grace: Self.second)
-        pace.waitBegan(now: 0)
-        pace.waitEnded(now: Self.second)
+    @Test func time_spent_waiting_for_the_backend_does_not_count() {
+        var tracker = MinimumRateTracker(rate: 100, grace: Self.second)
+        tracker.waitBegan(now: 0)
+        tracker.waitEnded(now: Self.second)
         // The backend is slow.
-        pace.waitEnded(now: 1_000 * Self.second)
-        #expect(!pace.isTooSlow(bytes: 0))
-        pace.waitBegan(now: 1_000 * Self.second)
-        pace.waitBegan(now: 1_001 * Self.second)
-        pace.waitEnded(now: 1_002 * Self.second)
-        #expect(pace.isTooSlow(bytes: 199) && !pace.isTooSlow(bytes: 200))
+        tracker.waitEnded(now: 1_000 * Self.second)
+        #expect(!tracker.isTooSlow(bytes: 0))
+        tracker.waitBegan(now: 1_000 * Self.second)
+        tracker.waitBegan(now: 1_001 * Self.second)
+        tracker.waitEnded(now: 1_002 * Self.second)
+        #expect(tracker.isTooSlow(bytes: 199) && !tracker.isTooSlow(bytes: 200))
     }
 }

@@ -8,37 +8,37 @@ import Testing
     private final class CallCounter: Sendable {
         let count = Atomic<Int>(0)
         var now: Int { self.count.load(ordering: .relaxed) }
-        func tell() { self.count.wrappingAdd(1, ordering: .relaxed) }
+        func increment() { self.count.wrappingAdd(1, ordering: .relaxed) }
     }
 
-    @Test func whoever_waits_is_told_once_when_one_leaves() {
+    @Test func waiter_is_notified_once_when_a_slot_is_freed() {
         let slots = ConnectionSlots(limit: 1)
-        let told = CallCounter()
-        #expect(slots.isLimited && slots.room == 1)
-        slots.enter()
-        slots.whenRoom { told.tell() }
-        #expect(slots.room == 0 && told.now == 0)
-        slots.leave()
-        #expect(told.now == 1)
-        slots.enter()
-        slots.leave()
-        #expect(told.now == 1)
+        let calls = CallCounter()
+        #expect(slots.isLimited && slots.available == 1)
+        slots.acquire()
+        slots.whenAvailable { calls.increment() }
+        #expect(slots.available == 0 && calls.now == 0)
+        slots.release()
+        #expect(calls.now == 1)
+        slots.acquire()
+        slots.release()
+        #expect(calls.now == 1)
     }
 
-    @Test func there_may_be_room_already() {
+    @Test func waiter_is_notified_immediately_if_a_slot_is_free() {
         let slots = ConnectionSlots(limit: 1)
-        let told = CallCounter()
-        slots.whenRoom { told.tell() }
-        #expect(told.now == 1)
+        let calls = CallCounter()
+        slots.whenAvailable { calls.increment() }
+        #expect(calls.now == 1)
     }
 
-    @Test func a_higher_limit_makes_room_and_none_counts_nobody() {
+    @Test func raising_the_limit_frees_slots_and_removing_it_stops_counting() {
         let slots = ConnectionSlots(limit: 1)
-        let told = CallCounter()
-        for _ in 0..<3 { slots.enter() }
-        #expect(slots.room == 0)
-        slots.whenRoom { told.tell() }
+        let calls = CallCounter()
+        for _ in 0..<3 { slots.acquire() }
+        #expect(slots.available == 0)
+        slots.whenAvailable { calls.increment() }
         slots.setLimit(nil)
-        #expect(told.now == 1 && !slots.isLimited && slots.room > 1_000)
+        #expect(calls.now == 1 && !slots.isLimited && slots.available > 1_000)
     }
 }

@@ -5,29 +5,29 @@ import Testing
 @testable import Proxy
 
 @Suite struct HeapTrimmerTests {
-    private static let much = HeapTrimPolicy.least
+    private static let much = HeapTrimPolicy.minBytes
 
-    @Test func memory_is_given_back_when_it_stays_unused() {
-        var review = HeapTrimPolicy()
+    @Test func heap_is_trimmed_when_memory_stays_unused() {
+        var policy = HeapTrimPolicy()
         #expect(
-            [Self.much, 0, Self.much, Self.much - 1, Self.much].map { review.isDue(idle: $0) }
+            [Self.much, 0, Self.much, Self.much - 1, Self.much].map { policy.isDue(idle: $0) }
                 == [Bool](repeating: false, count: 5)
         )
-        let isDue = review.isDue(idle: Self.much)
+        let isDue = policy.isDue(idle: Self.much)
         #expect(isDue)
     }
 
-    @Test func what_cannot_be_given_back_is_not_tried_again() {
-        var review = HeapTrimPolicy()
-        review.gaveBack(leaving: 2 * Self.much)
-        #expect((0..<9).map { _ in review.isDue(idle: 2 * Self.much) }.allSatisfy { !$0 })
+    @Test func untrimmable_memory_is_not_retried() {
+        var policy = HeapTrimPolicy()
+        policy.didTrim(leaving: 2 * Self.much)
+        #expect((0..<9).map { _ in policy.isDue(idle: 2 * Self.much) }.allSatisfy { !$0 })
         // Some of it was used in between, and is free again.
-        let looks = [Self.much, 2 * Self.much, 2 * Self.much].map { review.isDue(idle: $0) }
-        #expect(looks == [false, false, true])
+        let checks = [Self.much, 2 * Self.much, 2 * Self.much].map { policy.isDue(idle: $0) }
+        #expect(checks == [false, false, true])
     }
 
     /// Fragments the heap as closed connections do: free blocks between live objects.
-    @Test func pages_between_objects_in_use_are_given_back() {
+    @Test func pages_between_live_objects_are_released() {
         let size = 65_536
         var blocks: [UnsafeMutableRawPointer] = []
         var objects: [UnsafeMutableRawPointer] = []
@@ -37,26 +37,26 @@ import Testing
             blocks.append(block)
             objects.append(.allocate(byteCount: size, alignment: 16))
         }
-        let places = blocks.map { UInt(bitPattern: $0) }
+        let addresses = blocks.map { UInt(bitPattern: $0) }
         for block in blocks { block.deallocate() }
-        let before = self.pagesInMemory(at: places, size: size)
-        HeapTrimmer.giveBack()
-        let after = self.pagesInMemory(at: places, size: size)
+        let before = self.pagesInMemory(at: addresses, size: size)
+        HeapTrimmer.trim()
+        let after = self.pagesInMemory(at: addresses, size: size)
         #expect(before > 6_000 && after < before / 10, "\(before) pages before, \(after) after")
         for object in objects { object.deallocate() }
     }
 
-    @Test func the_kernel_is_told_not_to_fill_the_gaps_with_huge_pages() throws {
+    @Test func transparent_huge_pages_are_disabled() throws {
         _ = HeapTrimmer()
         let status = try String(contentsOfFile: "/proc/self/status", encoding: .utf8)
         #expect(status.contains("THP_enabled:\t0\n"))
     }
 
     /// Counts the resident pages that lie entirely within the blocks.
-    private func pagesInMemory(at places: [UInt], size: Int) -> Int {
+    private func pagesInMemory(at addresses: [UInt], size: Int) -> Int {
         let page = sysconf(CInt(_SC_PAGESIZE))
         var states = [UInt8](repeating: 0, count: size / page + 1)
-        return places.reduce(0) { count, place in
+        return addresses.reduce(0) { count, place in
             let first = (Int(bitPattern: place) + page - 1) / page * page
             let length = (Int(bitPattern: place) + size) / page * page - first
             guard mincore(UnsafeMutableRawPointer(bitPattern: first), length, &states) == 0 else { return count }

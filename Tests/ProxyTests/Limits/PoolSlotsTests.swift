@@ -29,12 +29,12 @@ import Testing
         let pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
         return PoolSupervisor(
             shared: SharedPool(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
-            surroundings: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
+            environment: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
             eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loops: .init(publish: { _ in }, offerRoom: { offers.count += 1 })
+            loops: .init(publish: { _ in }, wakeQueuedRequests: { offers.count += 1 })
         )
     }
 
@@ -52,20 +52,20 @@ import Testing
     }
 
     /// Picks a backend and describes the result.
-    private func find(_ pool: LoopPool, tried: TriedBackends = TriedBackends()) -> String {
+    private func pickResult(_ pool: LoopPool, tried: TriedBackends = TriedBackends()) -> String {
         self.text(pool.acquire(key: 0, tried: tried, now: 0))
     }
 
     /// Picks a sticky session's backend and describes the result.
-    private func find(_ pool: LoopPool, at backend: LoopBackend, tried: TriedBackends = TriedBackends()) -> String {
+    private func pickResult(_ pool: LoopPool, at backend: LoopBackend, tried: TriedBackends = TriedBackends()) -> String {
         self.text(pool.acquire(session: backend, tried: tried, now: 0))
     }
 
-    private func tell(_ supervisor: PoolSupervisor, _ inFlight: Int, from member: String) {
+    private func report(_ supervisor: PoolSupervisor, _ inFlight: Int, from member: String) {
         supervisor.receive(.init(counts: [.init(backend: 1, inFlight: inFlight)]), from: member, at: .zero)
     }
 
-    @Test func a_pool_keeps_nothing_for_its_backends_until_it_has_work_and_loses_no_count_by_that() throws {
+    @Test func backend_state_is_created_lazily_without_losing_counts() throws {
         let before = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(before)
         pool.publish(before.snapshot)
@@ -80,32 +80,32 @@ import Testing
     @Test func the_pool_is_full_before_its_backends_are() throws {
         let supervisor = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(supervisor)
-        #expect(supervisor.roster.hasLimits)
+        #expect(supervisor.backendList.hasLimits)
         let first = pool.backends[0]
         let pick = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
         let second = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
         let third = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
         let texts = [self.text(pick), self.text(second), self.text(third)]
         #expect(!texts.contains("full"))
-        #expect(self.find(pool) == "full")
-        #expect(self.find(pool, at: first) == "full")
+        #expect(self.pickResult(pool) == "full")
+        #expect(self.pickResult(pool, at: first) == "full")
         _ = consume pick
-        #expect(self.find(pool, at: first) == "0")
+        #expect(self.pickResult(pool, at: first) == "0")
         withExtendedLifetime(second) {}
         withExtendedLifetime(third) {}
     }
 
-    @Test func who_gets_no_backend_takes_no_place() throws {
+    @Test func failed_pick_holds_no_slot() throws {
         let supervisor = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(supervisor)
         var tried = TriedBackends()
         for backend in pool.backends { tried.insert(backend) }
-        #expect(self.find(pool, tried: tried) == "none")
-        #expect(self.find(pool, at: pool.backends[1], tried: tried) == "none")
+        #expect(self.pickResult(pool, tried: tried) == "none")
+        #expect(self.pickResult(pool, at: pool.backends[1], tried: tried) == "none")
         #expect(supervisor.shared.slots?.count == 0)
     }
 
-    @Test func members_leave_room_for_what_others_have() throws {
+    @Test func limit_accounts_for_other_members_requests() throws {
         let offers = Offers()
         let supervisor = try self.supervisor("max_connections: 10", offers: offers)
         let slots = try #require(supervisor.shared.slots)
@@ -115,10 +115,10 @@ import Testing
             return taken
         }
         supervisor.checkingMembers = ["own", "b"]
-        self.tell(supervisor, 7, from: "b")
+        self.report(supervisor, 7, from: "b")
         // Half of what is left, rounded up.
         #expect(free() == 2)
-        self.tell(supervisor, 10, from: "b")
+        self.report(supervisor, 10, from: "b")
         #expect(free() == 0)
         #expect(offers.count == 0)
         supervisor.forget("b")
@@ -130,7 +130,7 @@ import Testing
         #expect(free() == 10)
     }
 
-    @Test func requests_under_way_count_on_after_a_reload() throws {
+    @Test func in_flight_requests_still_count_after_a_reload() throws {
         let before = try self.supervisor("max_connections: 2")
         let old = self.loopPool(before)
         let pick = old.acquire(key: 0, tried: TriedBackends(), now: 0)
@@ -138,8 +138,8 @@ import Testing
         #expect(found != "full")
         let after = try self.supervisor("max_connections: 1, keepalive: 0", previous: before)
         let new = self.loopPool(after)
-        #expect(self.find(new) == "full")
+        #expect(self.pickResult(new) == "full")
         _ = consume pick
-        #expect(self.find(new) != "full")
+        #expect(self.pickResult(new) != "full")
     }
 }

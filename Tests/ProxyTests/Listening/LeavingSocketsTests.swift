@@ -23,7 +23,7 @@ import Testing
     }
 
     @Test(arguments: ["0.0.0.0", "::", "127.0.0.1"])
-    func a_socket_that_leaves_makes_room_for_its_successor(host: String) throws {
+    func retiring_socket_shares_its_port_with_its_successor(host: String) throws {
         defer { self.old.close() }
         let successor = try RetiringSockets([self.old]).open(.ip(host, port: self.port))
         #expect(successor.localAddress.port == self.port)
@@ -31,7 +31,7 @@ import Testing
         successor.close()
     }
 
-    @Test func a_socket_that_stays_keeps_its_port() throws {
+    @Test func remaining_socket_does_not_share_its_port() throws {
         defer { self.old.close() }
         let leaving = try ListeningSocket.open(.ip("127.0.0.2", port: self.port))
         defer { leaving.close() }

@@ -20,10 +20,10 @@ import Testing
         return Array(line.readableBytesView)
     }
 
-    @Test func keep_all_members_of_an_object() throws {
+    @Test func keeps_all_json_fields() throws {
         let agent = "Mozilla \"5\" " + String(repeating: "é\\", count: 1_000)
         let line = self.object([("target", "/a?b=:\"c"), ("user_agent", agent), ("referer", "")])
-        let short = LogLineTruncator(object: line).shortened(to: 500)
+        let short = LogLineTruncator(object: line).truncated(to: 500)
         #expect((480...500).contains(short.count) && short.last == UInt8(ascii: "\n"))
         let members = try #require(FlatJSONParser.members(of: short.dropLast()))
         #expect(members["shortened"] == .true && members["status"] == .number(200))
@@ -35,18 +35,18 @@ import Testing
         #expect(text.hasPrefix("Mozilla \"5\" ") && text.hasSuffix("…"))
     }
 
-    @Test func are_as_they_were_where_they_fit_exactly() async throws {
+    @Test func line_that_fits_exactly_is_unchanged() async throws {
         let directory = try TemporaryDirectory()
         let place = Configuration.Log.AccessDestination.file(directory.file("file"))
         let agent = String(repeating: "x", count: 1_000)
         let whole = self.object([("user_agent", agent)])
         var settings = Configuration.Log(level: .info, access: place)
-        settings.messageMax = whole.count
+        settings.maxMessageSize = whole.count
         let log = LoopAccessLog(try #require(AccessLog(settings, counts: LogLossCounters())))
         log.append(ByteBuffer(bytes: whole))
         log.append(ByteBuffer(bytes: self.object([("user_agent", agent + "x")])))
         log.flush()
-        #expect(await log.log.output.written())
+        #expect(await log.log.output.flush())
         let lines = try #require(TemporaryDirectory.content(of: directory.file("file"))).split(separator: 10)
         #expect(lines.count == 2 && Array(lines[0]) == whole.dropLast() && lines[1].count < whole.count)
         #expect(FlatJSONParser.members(of: lines[1])?["shortened"] == .true)
@@ -57,10 +57,10 @@ import Testing
         var kept = ByteBuffer()
         template.begin(&kept, time: "t", commonTime: "c", client: "192.0.2.1", listener: "web", tls: nil)
         _ = Sample.withRequest(head) { parser, bytes in
-            template.describe(&kept, RequestView(parser, bytes), version: "HTTP/1.1", requestID: "id")
+            template.captureRequest(&kept, RequestView(parser, bytes), version: "HTTP/1.1", requestID: "id")
         }
         var output = Array("before\n".utf8)
-        template.finish(kept, AccessLogOutcome(status: 200, bytes: (0, 123)), lineMax: lineMax, into: &output)
+        template.finish(kept, AccessLogOutcome(status: 200, bytes: (0, 123)), maxLineLength: lineMax, into: &output)
         #expect(output.starts(with: "before\n".utf8))
         return Array(output.dropFirst("before\n".utf8.count))
     }
@@ -68,7 +68,7 @@ import Testing
     private static let combined =
         #"${client_ip} - - [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
 
-    @Test func keep_their_columns_in_the_combined_format() {
+    @Test func keeps_the_columns_of_the_combined_format() {
         let agent = "a \"b\" " + String(repeating: "é", count: 1_000)
         let target = "/" + String(repeating: "a", count: 3_000)
         let head = "GET \(target) HTTP/1.1\r\nHost: a\r\nReferer: /b\r\nUser-Agent: \(agent)\r\n\r\n"
@@ -79,15 +79,15 @@ import Testing
         #expect(line.wholeMatch(of: form) != nil, "\(line)")
     }
 
-    @Test func are_cut_where_the_template_itself_is_too_long() {
+    @Test func oversized_template_text_is_cut() {
         let text = String(repeating: "é", count: 600)
         let line = self.line("\(text) ${status}", "GET / HTTP/1.1\r\n\r\n", lineMax: 1_024)
         #expect(String(decoding: line, as: UTF8.self) == String(repeating: "é", count: 510) + "…\n")
     }
 
-    @Test func are_short_and_whole_whatever_stands_in_them_trials() async throws {
+    @Test func random_lines_fit_and_stay_well_formed_trials() async throws {
         let pieces = ["a", "\"", "\\", "é", "€", "👩", "\u{7F}", "\t", ":", "\\u00c3", "12345678", ",", "}", "…"]
-        try await tryInputs(1_000) { maker in
+        try await checkProperty(1_000) { maker in
             var members: [(String, String)] = []
             for place in 0..<1 + maker.below(6) {
                 let text = maker.text(of: pieces, below: 20)
@@ -96,7 +96,7 @@ import Testing
             let line = self.object(members)
             let sizeMax = 250 + maker.below(1_000)
             guard line.count > sizeMax else { return }
-            let short = LogLineTruncator(object: line).shortened(to: sizeMax)
+            let short = LogLineTruncator(object: line).truncated(to: sizeMax)
             // No more is removed than necessary. An escaped character takes up to 24 bytes.
             let most = sizeMax - members.count * 24 - 30
             try #require(short.count <= sizeMax && short.count > most, "\(short.count) of \(sizeMax)")

@@ -32,10 +32,10 @@ import Testing
         let shared = SharedPool(pool: Sample.pool(backends), loops: 1)
         let table = PickTable(algorithm: .random, backends: [])
         let snapshot = PoolSnapshot(
-            roster: shared.roster,
+            backendList: shared.backendList,
             table: table,
             isUsable: [],
-            takesNew: [],
+            acceptsNewTraffic: [],
             isDown: [],
             keepsConnections: [],
             isDrained: [],
@@ -52,12 +52,12 @@ import Testing
         let parser = HeadParser()
         var line = ByteBuffer()
         let isParsed = head.withUnsafeBytes { raw in
-            guard case .complete = parser.parseRequest(raw, limits: HeadLimits(headerSize: 4_096, headerFields: 20))
+            guard case .complete = parser.parseRequest(raw, limits: HeadLimits(headerSize: 4_096, headerCount: 20))
             else {
                 return false
             }
             self.log.begin(&line, client: client, listener: listener)
-            self.log.describe(&line, RequestView(parser, raw))
+            self.log.writeRequest(&line, RequestView(parser, raw))
             return true
         }
         guard isParsed else { throw NotARequest() }
@@ -88,13 +88,13 @@ import Testing
         }
     }
 
-    @Test func a_line_tells_the_whole_exchange() async throws {
+    @Test func line_has_all_fields_of_the_exchange() async throws {
         let (worker, pool) = self.pool()
         var line = try self.begin("PUT /a?b=c HTTP/1.1\r\nHost: example.com:80\r\n\r\n")
         var record = ExchangeRecord()
         record.begin(now: 1_000_000_000)
         record.sent = 1_000_042_000
-        record.answered = 1_012_345_678
+        record.responseStarted = 1_012_345_678
         record.status = 200
         record.bytesOut = 1_234
         record.retries = 2
@@ -196,6 +196,6 @@ import Testing
             FlatJSONParser.members(of: line)?["target"] == .string("/\(number)")
         }
         #expect(isInOrder)
-        #expect(self.counts.now == LogLossCounters.Losses())
+        #expect(self.counts.current == LogLossCounters.Losses())
     }
 }

@@ -10,7 +10,7 @@ import Testing
 
 /// The liveness check behind the systemd watchdog.
 @Suite(.timeLimit(.minutes(3))) struct HeartbeatTests {
-    @Test func a_node_is_alive_only_when_its_control_loop_answers_too() async throws {
+    @Test func node_is_alive_only_if_the_control_loop_responds() async throws {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
             pools: {main: {backends: ["127.0.0.1:9"]}}
@@ -28,12 +28,12 @@ import Testing
         let gate = DispatchSemaphore(value: 0)
         let isReleased = NIOLockedValueBox(false)
         control.next().execute { gate.wait() }
-        let answer = Task { (await server.isAlive(), isReleased.withLockedValue { $0 }) }
+        let response = Task { (await server.isAlive(), isReleased.withLockedValue { $0 }) }
         // The data plane loops keep responding meanwhile.
         for _ in 0..<100 { #expect(await server.heartbeat()) }
         isReleased.withLockedValue { $0 = true }
         gate.signal()
-        #expect(await answer.value == (true, true))
+        #expect(await response.value == (true, true))
         await server.shutdown()
         try await control.shutdownGracefully()
     }

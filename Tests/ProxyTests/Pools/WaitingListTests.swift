@@ -19,7 +19,7 @@ import Testing
     /// Follows the links from the front.
     private var waiting: [Exchange] {
         Array(
-            sequence(first: self.list.first) { $0?.waitingAfter }.prefix { $0 != nil }.compactMap {
+            sequence(first: self.list.first) { $0?.nextWaiter }.prefix { $0 != nil }.compactMap {
                 $0 as? Exchange
             }
         )
@@ -31,12 +31,12 @@ import Testing
         for handler in handlers {
             #expect(self.list.first === handler && handler.isWaiting)
             #expect(self.list.remove(handler))
-            #expect(!handler.isWaiting && handler.waitingAfter == nil && handler.waitingBefore == nil)
+            #expect(!handler.isWaiting && handler.nextWaiter == nil && handler.previousWaiter == nil)
         }
         #expect(self.list.first == nil)
     }
 
-    @Test func age_counts_from_the_request_and_not_from_its_place_in_the_queue() throws {
+    @Test func order_follows_arrival_time_rather_than_insertion() throws {
         let handlers = try self.handlers(5)
         for (handler, started) in zip(handlers, [30, 10, 20, 10, 40] as [UInt64]) {
             handler.record.started = started
@@ -48,7 +48,7 @@ import Testing
         #expect(self.list.oldest == .max)
     }
 
-    @Test func whoever_does_not_wait_is_not_removed() throws {
+    @Test func removing_a_non_member_does_nothing() throws {
         let handlers = try self.handlers(2)
         #expect(!self.list.remove(handlers[0]))
         self.list.insert(handlers[0])
@@ -58,7 +58,7 @@ import Testing
     }
 
     @Test(arguments: 0..<40)
-    func the_list_does_what_an_array_does(seed: Int) throws {
+    func queue_matches_an_array_model(seed: Int) throws {
         var random = FastGenerator(seed: UInt64(seed))
         let handlers = try self.handlers(12)
         var model: [Exchange] = []
@@ -78,7 +78,7 @@ import Testing
         for handler in handlers { _ = self.list.remove(handler) }
     }
 
-    @Test func nobody_is_kept_alive_after_leaving() throws {
+    @Test func removed_waiter_is_not_retained() throws {
         weak var left: Exchange?
         do {
             let handlers = try self.handlers(3)

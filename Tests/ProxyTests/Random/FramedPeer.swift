@@ -9,10 +9,10 @@ final class SimulatedHTTP2Peer {
         /// The received header sections, except those of interim responses.
         var sections: [TestHeaderList] = []
         /// Whether the node has ended it, or reset it.
-        var isOver = false
+        var isRemoteClosed = false
         var wasReset = false
         /// Whether this end has ended it, or reset it.
-        var isOwnOver = false
+        var isLocalClosed = false
         var wasGivenUp = false
         fileprivate var window = 0
         /// Bytes blocked by flow control.
@@ -26,7 +26,7 @@ final class SimulatedHTTP2Peer {
     private let isServer: Bool
     private let decoder = TestHPACKDecoder()
     private(set) var streams: [Int: Stream] = [:]
-    private(set) var faults: [String] = []
+    private(set) var violations: [String] = []
     /// Whether the node has sent GOAWAY.
     private(set) var isGoingAway = false
     private var unread: [UInt8] = []
@@ -54,7 +54,7 @@ final class SimulatedHTTP2Peer {
     private func send(_ frames: [Frame], after bytes: [UInt8] = []) { self.wire.send(bytes + frames.flatMap(\.bytes)) }
 
     /// Sends a request on a new stream, and returns the stream ID.
-    func ask(_ fields: TestHeaderList, body: [UInt8]?) -> Int {
+    func request(_ fields: TestHeaderList, body: [UInt8]?) -> Int {
         let id = self.next
         self.next += 2
         self.streams[id] = Stream(window: self.streamWindow)
@@ -81,7 +81,7 @@ final class SimulatedHTTP2Peer {
                 )
             )
         } while !rest.isEmpty
-        if isLast { self.streams[id]?.isOwnOver = true }
+        if isLast { self.streams[id]?.isLocalClosed = true }
         self.send(frames)
     }
 
@@ -89,7 +89,7 @@ final class SimulatedHTTP2Peer {
     func sendLast(_ body: [UInt8], on id: Int) {
         self.streams[id]?.waiting = body
         if body.isEmpty {
-            self.streams[id]?.isOwnOver = true
+            self.streams[id]?.isLocalClosed = true
             self.send([Frame(type: Frame.Kind.data, flags: 1, stream: id)])
         } else {
             self.proceed(id)
@@ -98,7 +98,7 @@ final class SimulatedHTTP2Peer {
 
     /// Sends part of a body that is never finished, if the window allows.
     func sendPart(_ part: [UInt8], on id: Int) {
-        guard let stream = self.streams[id], !stream.isOwnOver, stream.window >= part.count, self.window >= part.count
+        guard let stream = self.streams[id], !stream.isLocalClosed, stream.window >= part.count, self.window >= part.count
         else { return }
         self.streams[id]?.window -= part.count
         self.window -= part.count
@@ -106,7 +106,7 @@ final class SimulatedHTTP2Peer {
     }
 
     func reset(_ id: Int, code: Int = 8) {
-        self.streams[id]?.isOwnOver = true
+        self.streams[id]?.isLocalClosed = true
         self.streams[id]?.wasGivenUp = true
         self.streams[id]?.waiting = []
         self.send([Frame(type: Frame.Kind.reset, stream: id, payload: Frame.number(code, 4))])
@@ -119,7 +119,7 @@ final class SimulatedHTTP2Peer {
     }
 
     private func proceed(_ id: Int) {
-        while let stream = self.streams[id], !stream.waiting.isEmpty, !stream.isOver || !stream.wasReset {
+        while let stream = self.streams[id], !stream.waiting.isEmpty, !stream.isRemoteClosed || !stream.wasReset {
             let count = min(stream.waiting.count, stream.window, self.window, 16_384)
             guard count > 0 else { return }
             let isLast = count == stream.waiting.count
@@ -127,7 +127,7 @@ final class SimulatedHTTP2Peer {
             self.streams[id]?.waiting.removeFirst(count)
             self.streams[id]?.window -= count
             self.window -= count
-            if isLast { self.streams[id]?.isOwnOver = true }
+            if isLast { self.streams[id]?.isLocalClosed = true }
             self.send([Frame(type: Frame.Kind.data, flags: isLast ? 1 : 0, stream: id, payload: part)])
         }
     }
@@ -139,7 +139,7 @@ final class SimulatedHTTP2Peer {
         self.unread += self.wire.takeBytes()
         if self.isServer, self.unread.starts(with: Self.preface) { self.unread.removeFirst(Self.preface.count) }
         var rest = self.unread[...]
-        while self.faults.isEmpty, let frame = Frame(from: &rest) { self.take(frame) }
+        while self.violations.isEmpty, let frame = Frame(from: &rest) { self.take(frame) }
         self.unread = Array(rest)
     }
 
@@ -150,14 +150,14 @@ final class SimulatedHTTP2Peer {
             self.block += frame.payload
             if frame.flags & 4 != 0 { self.takeSection(on: frame.stream) }
         case Frame.Kind.data:
-            if self.streams[frame.stream]?.sections.isEmpty != false { self.faults.append("data before a section") }
-            if frame.isLast { self.streams[frame.stream]?.isOver = true }
+            if self.streams[frame.stream]?.sections.isEmpty != false { self.violations.append("data before a section") }
+            if frame.isLast { self.streams[frame.stream]?.isRemoteClosed = true }
             if !frame.payload.isEmpty {
                 let grant = Frame.number(frame.payload.count, 4)
                 self.send([Frame(type: Frame.Kind.windowUpdate, payload: grant)])
             }
         case Frame.Kind.reset:
-            self.streams[frame.stream]?.isOver = true
+            self.streams[frame.stream]?.isRemoteClosed = true
             self.streams[frame.stream]?.wasReset = true
             self.streams[frame.stream]?.waiting = []
         case Frame.Kind.settings where !frame.isLast:
@@ -189,21 +189,21 @@ final class SimulatedHTTP2Peer {
     private func takeSection(on id: Int) {
         defer { self.block = [] }
         guard let fields = try? self.decoder.decode(self.block) else {
-            self.faults.append("fields that cannot be decoded")
+            self.violations.append("fields that cannot be decoded")
             return
         }
         if self.isServer, self.streams[id] == nil { self.streams[id] = Stream(window: self.streamWindow) }
-        guard let stream = self.streams[id], !stream.isOver else {
-            self.faults.append("a section on stream \(id), which is over")
+        guard let stream = self.streams[id], !stream.isRemoteClosed else {
+            self.violations.append("a section on stream \(id), which is over")
             return
         }
         let isFirst = stream.sections.isEmpty
         if isFirst, fields.contains(name: self.isServer ? ":method" : ":status") == false {
-            self.faults.append("a section without its first field")
+            self.violations.append("a section without its first field")
         }
         let isInterim = isFirst && !self.isServer && fields.first(name: ":status")?.hasPrefix("1") == true
         if !isInterim { self.streams[id]?.sections.append(fields) }
-        if self.endsWithBlock { self.streams[id]?.isOver = true }
-        if stream.sections.count > 1 { self.faults.append("\(stream.sections.count + 1) sections on one stream") }
+        if self.endsWithBlock { self.streams[id]?.isRemoteClosed = true }
+        if stream.sections.count > 1 { self.violations.append("\(stream.sections.count + 1) sections on one stream") }
     }
 }

@@ -29,15 +29,15 @@ struct MessageReader {
     /// The heads of requests or final responses.
     private(set) var heads: [Head] = []
     /// The number of complete messages.
-    private(set) var wholeCount = 0
-    private(set) var faults: [String] = []
+    private(set) var completeCount = 0
+    private(set) var violations: [String] = []
     /// The request methods when parsing responses; nil when parsing requests.
     var methods: [String]?
     private var state = State.head
     private var unread: [UInt8] = []
 
     /// Whether the last message is incomplete.
-    var isWithin: Bool {
+    var isMidMessage: Bool {
         switch self.state {
         case .head: !self.unread.isEmpty
         case .rest, .tunnel: false
@@ -49,20 +49,20 @@ struct MessageReader {
     var isTunnel: Bool { if case .tunnel = self.state { true } else { false } }
 
     /// Whether the last response ends when the connection closes.
-    var lastsToEnd: Bool { if case .rest = self.state { true } else { false } }
+    var isCloseDelimited: Bool { if case .rest = self.state { true } else { false } }
 
     /// Parses more bytes.
     mutating func read(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
         self.unread += bytes
-        while self.faults.isEmpty, self.step() {}
+        while self.violations.isEmpty, self.step() {}
     }
 
     /// Handles the connection's close, which completes a close-delimited message.
     mutating func end() {
-        if self.lastsToEnd {
+        if self.isCloseDelimited {
             self.state = .head
-            self.wholeCount += 1
+            self.completeCount += 1
         }
     }
 
@@ -132,7 +132,7 @@ struct MessageReader {
             head.fields.append((line[..<colon].lowercased(), String(value)))
         }
         let first = lines[0].split(separator: " ", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
-        return self.methods == nil ? self.beginRequest(first, head) : self.beginAnswer(first, head)
+        return self.methods == nil ? self.beginRequest(first, head) : self.beginResponse(first, head)
     }
 
     private mutating func beginRequest(_ line: [String], _ head: Head) -> Bool {
@@ -143,7 +143,7 @@ struct MessageReader {
         return self.beginBody(head, orElse: .body(left: 0))
     }
 
-    private mutating func beginAnswer(_ line: [String], _ head: Head) -> Bool {
+    private mutating func beginResponse(_ line: [String], _ head: Head) -> Bool {
         var head = head
         guard line.count == 3, line[0] == "HTTP/1.1", let status = Int(line[1]), (100...999).contains(status) else {
             return self.fail("first line \(line)")
@@ -180,11 +180,11 @@ struct MessageReader {
 
     private mutating func endMessage() {
         self.state = .head
-        self.wholeCount += 1
+        self.completeCount += 1
     }
 
     private mutating func fail(_ fault: String) -> Bool {
-        self.faults.append(fault)
+        self.violations.append(fault)
         return false
     }
 }

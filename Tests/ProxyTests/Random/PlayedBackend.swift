@@ -14,7 +14,7 @@ final class FuzzBackend {
     private var answeredCount = 0
     private var answeredStreams: Set<Int> = []
     /// The unsent part of the current response.
-    private var rest = RandomResponse(pieces: [])
+    private var rest = RandomResponse(chunks: [])
     private var isWithin = false
 
     init(_ wire: FakeConnection, port: Int) {
@@ -25,16 +25,16 @@ final class FuzzBackend {
     /// The protocol violations in the node's output.
     ///
     /// Truncated requests are allowed.
-    var faults: [String] { self.text.faults + (self.framed?.faults ?? []) }
+    var violations: [String] { self.text.violations + (self.framed?.violations ?? []) }
 
-    var isAsked: Bool {
+    var hasPendingRequest: Bool {
         guard !self.wire.isClosed else { return false }
         if let framed { return !self.unanswered(framed).isEmpty }
         return self.isWithin || self.answeredCount < self.text.heads.count
     }
 
     private func unanswered(_ framed: SimulatedHTTP2Peer) -> [Int] {
-        framed.streams.filter { !$0.value.isOwnOver && !$0.value.wasReset && !self.answeredStreams.contains($0.key) }
+        framed.streams.filter { !$0.value.isLocalClosed && !$0.value.wasReset && !self.answeredStreams.contains($0.key) }
             .keys.sorted()
     }
 
@@ -65,15 +65,15 @@ final class FuzzBackend {
         case 2: self.wire.pause()
         case 3, 4: self.wire.resume()
         case 5: self.wire.fail(IOError(errnoCode: 104, reason: "read"))
-        default: self.answer { RandomResponse.made(to: $0, &maker) }
+        default: self.respond { RandomResponse.random(to: $0, &maker) }
         }
     }
 
     /// Continues the current response or starts the next.
-    func answer(_ make: (String) -> RandomResponse) {
-        guard self.isAsked else { return }
+    func respond(_ make: (String) -> RandomResponse) {
+        guard self.hasPendingRequest else { return }
         if let framed {
-            self.answer(on: framed, make)
+            self.respond(on: framed, make)
             return
         }
         if !self.isWithin {
@@ -81,27 +81,27 @@ final class FuzzBackend {
             self.rest = make(method)
             self.answeredCount += 1
         }
-        if !self.rest.pieces.isEmpty { self.wire.send(self.rest.pieces.removeFirst()) }
-        self.isWithin = !self.rest.pieces.isEmpty
+        if !self.rest.chunks.isEmpty { self.wire.send(self.rest.chunks.removeFirst()) }
+        self.isWithin = !self.rest.chunks.isEmpty
         guard !self.isWithin else { return }
         switch self.rest.end {
-        case .kept, .silent: break
+        case .keptAlive, .stalled: break
         case .closed: self.wire.finish()
         case .reset: self.wire.fail(IOError(errnoCode: 104, reason: "read"))
         }
     }
 
     /// Sends a response as HTTP/2 frames, sometimes with a reset.
-    private func answer(on framed: SimulatedHTTP2Peer, _ make: (String) -> RandomResponse) {
+    private func respond(on framed: SimulatedHTTP2Peer, _ make: (String) -> RandomResponse) {
         guard let id = self.unanswered(framed).first else { return }
         self.answeredStreams.insert(id)
         let method = framed.streams[id]?.sections.first?.first(name: ":method") ?? "GET"
-        let answer = make(method)
-        guard answer.end != .reset, !answer.pieces.isEmpty else {
+        let response = make(method)
+        guard response.end != .reset, !response.chunks.isEmpty else {
             framed.reset(id)
             return
         }
-        let text = answer.pieces.joined()
+        let text = response.chunks.joined()
         let head = text.firstRange(of: "\r\n\r\n").map { text[..<$0.lowerBound] } ?? text[...]
         let body = Array(text.dropFirst(head.count + 4).utf8)
         var fields = TestHeaderList([(":status", String(head.dropFirst(9).prefix(3)))])

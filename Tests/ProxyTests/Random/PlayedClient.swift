@@ -13,7 +13,7 @@ final class FuzzClient {
     private(set) var hasLeft = false
     private var askedCount = 0
     /// Each stream's request, for failure messages.
-    private var asked: [Int: String] = [:]
+    private var sentRequests: [Int: String] = [:]
 
     init(_ wire: FakeConnection, to listener: String, isFramed: Bool) {
         self.wire = wire
@@ -23,13 +23,13 @@ final class FuzzClient {
     }
 
     /// Sends a request, or a part of it.
-    func ask(_ request: RandomRequest, number: Int, _ maker: inout FuzzInputGenerator) {
+    func send(_ request: RandomRequest, number: Int, _ maker: inout FuzzInputGenerator) {
         var request = request
-        request.fields.append(("x-number", "\(number)"))
+        request.headers.append(("x-number", "\(number)"))
         self.askedCount += 1
         if let framed {
-            let stream = framed.ask(request.section, body: request.body.map { Array($0.utf8) })
-            self.asked[stream] = "\(request.method) \(request.target) with \(request.body?.utf8.count ?? 0) bytes"
+            let stream = framed.request(request.section, body: request.body.map { Array($0.utf8) })
+            self.sentRequests[stream] = "\(request.method) \(request.target) with \(request.body?.utf8.count ?? 0) bytes"
             if maker.chance(4) { framed.reset(1 + 2 * maker.below(self.askedCount)) }
             return
         }
@@ -37,14 +37,14 @@ final class FuzzClient {
         let bytes = Array(request.text(isChunked: maker.chance(30)).utf8)
         let end = maker.chance(20) ? maker.below(bytes.count) : bytes.count
         self.rest = [Array(bytes[..<end]), Array(bytes[end...])].filter { !$0.isEmpty }
-        self.sendOn()
+        self.sendNextPart()
     }
 
     /// Sends the next part of the current request.
     ///
     /// Returns false if nothing is left.
     @discardableResult
-    func sendOn() -> Bool {
+    func sendNextPart() -> Bool {
         guard !self.rest.isEmpty else { return false }
         self.wire.send(self.rest.removeFirst())
         return true
@@ -53,14 +53,14 @@ final class FuzzClient {
     /// Whether another request may be sent.
     ///
     /// Some clients pipeline.
-    func mayAsk(_ maker: inout FuzzInputGenerator) -> Bool {
+    func canSend(_ maker: inout FuzzInputGenerator) -> Bool {
         guard !self.hasLeft, !self.wire.isClosed, self.rest.isEmpty, !self.text.isTunnel else { return false }
-        guard let framed else { return self.text.wholeCount == self.askedCount || maker.chance(20) }
+        guard let framed else { return self.text.completeCount == self.askedCount || maker.chance(20) }
         return !framed.isGoingAway
     }
 
     /// Half-closes or aborts the connection.
-    func leave(isOrderly: Bool) {
+    func disconnect(isOrderly: Bool) {
         self.hasLeft = true
         if isOrderly { self.wire.finish() } else { self.wire.close() }
     }
@@ -72,17 +72,17 @@ final class FuzzClient {
     /// Returns the violations so far.
     ///
     /// `isOver` means that no more data will arrive.
-    func faults(isOver: Bool) -> [String] {
-        let faults = self.text.faults + (self.framed?.faults ?? [])
-        guard isOver, faults.isEmpty, !self.wire.isClosed, !self.hasLeft else { return faults }
+    func violations(isOver: Bool) -> [String] {
+        let violations = self.text.violations + (self.framed?.violations ?? [])
+        guard isOver, violations.isEmpty, !self.wire.isClosed, !self.hasLeft else { return violations }
         if let framed {
-            let open = framed.streams.filter { !$0.value.isOver && !$0.value.wasGivenUp }
+            let open = framed.streams.filter { !$0.value.isRemoteClosed && !$0.value.wasGivenUp }
             return open.map { id, stream in
-                let state = stream.isOwnOver ? "wholly sent" : "partly sent"
-                return "no end of stream \(id), \(state), \(stream.sections.count) sections: \(self.asked[id] ?? "")"
+                let state = stream.isLocalClosed ? "wholly sent" : "partly sent"
+                return "no end of stream \(id), \(state), \(stream.sections.count) sections: \(self.sentRequests[id] ?? "")"
             }
         }
-        guard !self.text.isTunnel, !self.text.lastsToEnd, self.text.wholeCount < self.askedCount else { return [] }
-        return ["\(self.text.wholeCount) answers to \(self.askedCount) requests on an open connection"]
+        guard !self.text.isTunnel, !self.text.isCloseDelimited, self.text.completeCount < self.askedCount else { return [] }
+        return ["\(self.text.completeCount) answers to \(self.askedCount) requests on an open connection"]
     }
 }

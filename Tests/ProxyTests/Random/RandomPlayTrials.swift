@@ -8,7 +8,7 @@ import Testing
 /// Fuzzes nodes with random configurations built from all keys that the parser knows.
 @Suite struct ProxyFuzzTests {
     /// Keys that do not affect exchanges, or that need sockets, name servers or certificates.
-    private static let others: Set<String> = [
+    private static let excludedKeys: Set<String> = [
         "include", "certificates", "cluster", "traces", "listeners.protocol", "listeners.tls", "listeners.socket",
         "listeners.accept_proxy", "pools.tls", "pools.send_proxy", "pools.backends.srv", "pools.backends.url",
         "pools.backends.file", "pools.backends.interval", "pools.backends.timeout", "pools.backends.max_size",
@@ -50,14 +50,14 @@ import Testing
 
     @Test func requestsOfRandomConfigurationsComeToAnEnd() async throws {
         let directory = try TemporaryDirectory()
-        var host = try FuzzEnvironment(backends: (1...5).map { "192.0.2.9:\($0)" }, folder: directory.path)
-        host.without = Self.others
-        var shelf = ConfigurationCache(host)
+        var host = try FuzzEnvironment(backends: (1...5).map { "192.0.2.9:\($0)" }, directory: directory.path)
+        host.excludedKeys = Self.excludedKeys
+        var cache = ConfigurationCache(host)
         var all = ProxyFuzzer.Counters()
-        try await tryInputs(ConfigurationCache.neighbours) { maker in
-            var play = try ProxyFuzzer(try shelf.configurations(for: maker.seed, &maker))
+        try await checkProperty(ConfigurationCache.neighbours) { maker in
+            var play = try ProxyFuzzer(try cache.configurations(for: maker.seed, &maker))
             try play.run(steps: 300, &maker)
-            try #require(play.faults == [])
+            try #require(play.violations == [])
             all.add(play.tally)
         }
         // The ratio is meaningful only over many seeds.

@@ -38,11 +38,11 @@ import Testing
     @Test("lists each request error once, with its status") func requests() throws {
         let causes = ["client", "configuration", "backends", "node"]
         let rows = try causes.flatMap { try Self.rows(under: "Caused by the \($0)") }
-        let told = rows.map { row in "\(row.names.joined()) \(row.cells[1])" }
+        let documented = rows.map { row in "\(row.names.joined()) \(row.cells[1])" }
         let known = LocalResponseReason.allCases.map { reason in
             "\(reason.name) \(reason.status == 0 ? "–" : "\(reason.status)")"
         }
-        #expect(told.sorted() == known.sorted())
+        #expect(documented.sorted() == known.sorted())
         #expect(rows.allSatisfy { $0.cells.count == 4 })
     }
 

@@ -23,12 +23,12 @@ import Testing
                 traffic.paths = table.take { String(decoding: $0, as: UTF8.self) }
                 node.add(traffic, minute: minute)
             }
-            cluster.add(try #require(Packer.value(TopTrafficHistory.self, in: Packer.bytes(node.keeping(100)))))
+            cluster.add(try #require(Packer.value(TopTrafficHistory.self, in: Packer.bytes(node.trimmed(100)))))
         }
         let top = cluster.minutes.reduce(into: TopCounts()) { $0.add($1.paths) }
         #expect(truth.allSatisfy { (0...top.error).contains($0.value - top.counts[$0.key, default: 0]) })
         #expect(top.error < 180_000 / 500)
-        #expect(top.first(5).map(\.key).sorted() == ["/0", "/1", "/2", "/3", "/4"])
+        #expect(top.top(5).map(\.key).sorted() == ["/0", "/1", "/2", "/3", "/4"])
     }
 
     @Test("counts older than five minutes expire")

@@ -13,7 +13,7 @@ import Testing
 @Suite(.timeLimit(.minutes(3))) struct InheritedStreamTests {
     private let group = MultiThreadedEventLoopGroup.singleton
 
-    @Test func instances_take_its_connections_between_them_whoever_ends() async throws {
+    @Test func all_connections_are_served_while_instances_stop() async throws {
         let backend = try await ServerBootstrap(group: self.group)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(Greeter()) }
@@ -62,14 +62,14 @@ import Testing
 
     /// Connects and reads until the connection closes.
     private func greeting(at address: SocketAddress) async throws -> String {
-        let heard = self.group.next().makePromise(of: String.self)
+        let received = self.group.next().makePromise(of: String.self)
         ClientBootstrap(group: self.group)
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(TextCollector(heard)) }
+                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(TextCollector(received)) }
             }
             .connect(to: address)
-            .whenFailure { heard.fail($0) }
-        return try await heard.futureResult.get()
+            .whenFailure { received.fail($0) }
+        return try await received.futureResult.get()
     }
 }
 
@@ -88,14 +88,14 @@ private final class Greeter: ChannelInboundHandler, Sendable {
 private final class TextCollector: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
-    private let heard: EventLoopPromise<String>
+    private let received: EventLoopPromise<String>
     private var text = ""
 
-    init(_ heard: EventLoopPromise<String>) { self.heard = heard }
+    init(_ received: EventLoopPromise<String>) { self.received = received }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         self.text += String(buffer: self.unwrapInboundIn(data))
     }
 
-    func channelInactive(context: ChannelHandlerContext) { self.heard.succeed(self.text) }
+    func channelInactive(context: ChannelHandlerContext) { self.received.succeed(self.text) }
 }

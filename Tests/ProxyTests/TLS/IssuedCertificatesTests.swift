@@ -11,7 +11,7 @@ import Testing
 
 @Suite struct IssuedCertificatesTests {
     private func certificate(_ name: String) throws -> IssuedCertificate {
-        let key = try #require(SigningKey.make())
+        let key = try #require(SigningKey.generate())
         let names = name.split(separator: " ").map { CertificateName.host(String($0)) }
         let pem = try #require(SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_900_000_000))
         return try #require(IssuedCertificate(name: name, chain: pem, key: key, account: "a"))
@@ -22,15 +22,15 @@ import Testing
     {
         let configured = Listener.TLS(
             certificates: files,
-            automatic: automatic,
-            minimum: .version12,
+            acmeNames: automatic,
+            minimumVersion: .version12,
             ciphers: TLSCiphers.intermediate,
             handshakes: .defaults
         )
         return try ListenerTLS(configured, issued: issued)
     }
 
-    @Test func a_listener_shows_what_is_there_and_stands_in_for_the_rest() throws {
+    @Test func listener_serves_issued_certificates_and_placeholders_for_the_rest() throws {
         let issued = IssuedCertificates()
         let tls = try self.tls(["a.test", "b.test"], issued)
         #expect(tls.identities.map(\.names) == [["a.test", "b.test"]])
@@ -40,19 +40,19 @@ import Testing
         #expect(tls.snapshot.context === before, "sessions of clients stay valid")
         var published = CertificateStateMachine.Published()
         published.certificates["b.test"] = try self.certificate("b.test")
-        #expect(!tls.isBehind)
+        #expect(!tls.isOutdated)
         #expect(issued.replace(published) == [])
-        #expect(tls.isBehind)
+        #expect(tls.isOutdated)
         try tls.load()
         #expect(tls.identities.map(\.names) == [["b.test"], ["a.test"]])
         #expect(tls.snapshot.context !== before)
     }
 
-    @Test func a_listener_without_a_name_waits_for_one_with_a_certificate_of_its_own() throws {
+    @Test func listener_without_names_uses_a_self_signed_certificate() throws {
         #expect(try self.tls([], IssuedCertificates()).identities.map(\.names) == [["localhost"]])
     }
 
-    @Test func a_name_has_its_former_certificate_until_it_has_one_with_others() throws {
+    @Test func old_certificate_is_served_until_one_for_the_new_names_is_issued() throws {
         let issued = IssuedCertificates()
         let tls = try self.tls(["a.test b.test c.test"], issued)
         #expect(tls.automaticNames == ["a.test b.test c.test"])
@@ -67,7 +67,7 @@ import Testing
         #expect(tls.identities.map(\.names) == [["a.test", "b.test", "c.test"]])
     }
 
-    @Test func one_that_cannot_be_used_is_told_and_the_one_before_stays() throws {
+    @Test func invalid_certificate_is_reported_and_the_previous_one_kept() throws {
         let issued = IssuedCertificates()
         let good = try self.certificate("a.test")
         var bad = good
@@ -80,10 +80,10 @@ import Testing
         #expect(issued.identities(for: ["a.test"]).map(\.notAfter) == [1_900_000_000])
     }
 
-    @Test func an_authority_that_comes_by_TLS_sees_the_proof_and_nothing_else() throws {
+    @Test func tls_alpn_validation_gets_only_the_challenge_certificate() throws {
         let issued = IssuedCertificates()
         var published = CertificateStateMachine.Published()
-        published.answers["tls-alpn-01 a.test"] = "token.print"
+        published.keyAuthorizations["tls-alpn-01 a.test"] = "token.print"
         _ = issued.replace(published)
         let proof = try #require(try self.certificate(shownBy: issued, name: "a.test", protocol: "acme-tls/1"))
         // The extension's OID, its critical flag, and the hash in nested octet strings.
@@ -94,7 +94,7 @@ import Testing
         let usual = try self.certificate(shownBy: issued, name: "a.test", protocol: "http/1.1")
         #expect(usual != nil && usual != proof)
         _ = issued.replace(CertificateStateMachine.Published())
-        #expect(!issued.awaitsProofs && issued.proof(of: "a.test") == nil)
+        #expect(!issued.awaitsALPNChallenge && issued.challengeContext(of: "a.test") == nil)
     }
 
     /// Returns the DER certificate that a client receives.
@@ -141,33 +141,33 @@ import Testing
         let isRouted = listener.routes.contains(where: HTTPChallengeResponder.isNamed(by:))
         let unused = HTTPChallengeResponder(issued, listener: listener, isRouted: isRouted)
         #expect(unused == nil, "nothing is looked at where none are ordered")
-        listener.answersAuthorities = true
+        listener.servesACMEChallenges = true
         return try #require(HTTPChallengeResponder(issued, listener: listener, isRouted: isRouted))
     }
 
-    private func answer(_ responder: HTTPChallengeResponder, _ path: String) -> String? {
-        Array(path.utf8).withUnsafeBytes { responder.answer(to: $0) }.map { String(decoding: $0.body, as: UTF8.self) }
+    private func response(_ responder: HTTPChallengeResponder, _ path: String) -> String? {
+        Array(path.utf8).withUnsafeBytes { responder.response(to: $0) }.map { String(decoding: $0.body, as: UTF8.self) }
     }
 
-    @Test func authorities_are_answered_before_routes_unless_one_names_the_path() throws {
+    @Test func http_challenges_precede_routes_unless_a_route_names_the_path() throws {
         let issued = IssuedCertificates()
         let path = "/.well-known/acme-challenge/"
         let (expected, other) = ("0123456789abcdef", "another-token_0123")
         let open = try self.responder(issued)
-        #expect(self.answer(open, path + expected) == nil)
+        #expect(self.response(open, path + expected) == nil)
         var published = CertificateStateMachine.Published()
-        published.answers[expected] = "an answer"
+        published.keyAuthorizations[expected] = "an answer"
         published.thumbprint = "print"
         _ = issued.replace(published)
-        #expect(self.answer(open, path + expected) == "an answer")
-        #expect(self.answer(open, path + other) == "\(other).print")
+        #expect(self.response(open, path + expected) == "an answer")
+        #expect(self.response(open, path + other) == "\(other).print")
         for wrong in [
             "/", path, path + "short", path + "0123456789/bcdef", path + "0123456789<bcdef", "/x" + path + other,
         ] {
-            #expect(self.answer(open, wrong) == nil, "\(wrong)")
+            #expect(self.response(open, wrong) == nil, "\(wrong)")
         }
         let routed = try self.responder(issued, path: .prefix("/.well-known/acme-challenge"))
-        #expect(self.answer(routed, path + expected) == "an answer")
-        #expect(self.answer(routed, path + other) == nil)
+        #expect(self.response(routed, path + expected) == "an answer")
+        #expect(self.response(routed, path + other) == nil)
     }
 }

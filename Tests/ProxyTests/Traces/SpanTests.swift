@@ -16,7 +16,7 @@ import Tracing
     }
 
     /// Creates a node with these listener keys and `traces` settings.
-    private func stage(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws -> ProxyHarness {
+    private func harness(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws -> ProxyHarness {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", \(listener)}}
             pools: {main: {backends: ["192.0.2.9:1", "192.0.2.9:2"]\(pool)}}
@@ -26,13 +26,13 @@ import Tracing
     }
 
     /// Runs an exchange and returns the head that the backend received.
-    private func forwarded(_ request: String, by stage: ProxyHarness, answer: String = Self.ok) throws -> String {
-        let client = try stage.client()
+    private func forwarded(_ request: String, by harness: ProxyHarness, response: String = Self.ok) throws -> String {
+        let client = try harness.client()
         client.send(request)
-        stage.settle()
-        let backend = try #require(try stage.accept())
-        backend.send(answer)
-        stage.settle()
+        harness.settle()
+        let backend = try #require(try harness.accept())
+        backend.send(response)
+        harness.settle()
         return backend.takeText()
     }
 
@@ -43,32 +43,32 @@ import Tracing
         return lines[0].dropFirst("traceparent: ".count).split(separator: "-").map(String.init)
     }
 
-    private func spans(of stage: ProxyHarness) -> (count: Int, text: String) {
-        let batch = stage.worker.spans.takeAll()
+    private func spans(of harness: ProxyHarness) -> (count: Int, text: String) {
+        let batch = harness.worker.spans.takeAll()
         return (batch.count, String(decoding: batch.bytes, as: UTF8.self))
     }
 
-    @Test func a_trace_goes_on() throws {
-        let stage = try self.stage()
-        let head = try self.forwarded(Self.get(Self.parent + Self.state), by: stage)
+    @Test func incoming_trace_is_continued() throws {
+        let harness = try self.harness()
+        let head = try self.forwarded(Self.get(Self.parent + Self.state), by: harness)
         let context = try self.context(in: head)
         #expect(context[1] == Self.trace && context[2] != "00f067aa0ba902b7" && context[3] == "01")
         #expect(head.contains(Self.state))
-        let (count, text) = self.spans(of: stage)
+        let (count, text) = self.spans(of: harness)
         #expect(count == 1)
         for word in ["a=b", "url.path", "/a", "b=c", "a.example", "apus.route", "192.0.2.9:"] {
             #expect(text.contains(word), "\(word)")
         }
         #expect(!text.contains("error.type"))
-        stage.end()
+        harness.end()
     }
 
     @Test func a_span_has_the_query_without_secrets() throws {
-        let stage = try self.stage()
-        let head = try self.forwarded("GET /a?sig=x&b=c HTTP/1.1\r\nHost: a\r\n\r\n", by: stage)
+        let harness = try self.harness()
+        let head = try self.forwarded("GET /a?sig=x&b=c HTTP/1.1\r\nHost: a\r\n\r\n", by: harness)
         #expect(head.hasPrefix("GET /a?sig=x&b=c "))
-        #expect(self.spans(of: stage).text.contains("sig=REDACTED&b=c"))
-        stage.end()
+        #expect(self.spans(of: harness).text.contains("sig=REDACTED&b=c"))
+        harness.end()
     }
 
     @Test(
@@ -79,12 +79,12 @@ import Tracing
         ]
     )
     func beginnings(fields: String, sample: String) throws {
-        let stage = try self.stage(sample: sample)
-        let head = try self.forwarded(Self.get(fields), by: stage)
+        let harness = try self.harness(sample: sample)
+        let head = try self.forwarded(Self.get(fields), by: harness)
         #expect(try self.context(in: head)[1] != Self.trace)
         #expect(!head.contains("tracestate"))
-        #expect(self.spans(of: stage).count == 1)
-        stage.end()
+        #expect(self.spans(of: harness).count == 1)
+        harness.end()
     }
 
     @Test(
@@ -96,11 +96,11 @@ import Tracing
         ]
     )
     func sampling(fields: String, sample: String, isSampled: Bool) throws {
-        let stage = try self.stage(sample: sample)
-        let head = try self.forwarded(Self.get(fields), by: stage)
+        let harness = try self.harness(sample: sample)
+        let head = try self.forwarded(Self.get(fields), by: harness)
         #expect(try self.context(in: head)[3] == (isSampled ? "01" : "00"))
-        #expect(self.spans(of: stage).count == (isSampled ? 1 : 0))
-        stage.end()
+        #expect(self.spans(of: harness).count == (isSampled ? 1 : 0))
+        harness.end()
     }
 
     @Test(
@@ -108,61 +108,61 @@ import Tracing
         arguments: ["pool: main, traces: off", "routes: [{pool: main, traces: off}]"]
     )
     func switchedOff(listener: String) throws {
-        let stage = try self.stage(listener)
-        #expect(try self.forwarded(Self.get(Self.parent + Self.state), by: stage).contains(Self.parent + Self.state))
-        #expect(self.spans(of: stage).count == 0)
-        stage.end()
+        let harness = try self.harness(listener)
+        #expect(try self.forwarded(Self.get(Self.parent + Self.state), by: harness).contains(Self.parent + Self.state))
+        #expect(self.spans(of: harness).count == 0)
+        harness.end()
     }
 
-    @Test func a_retry_is_an_event_and_what_fails_in_the_end_an_error() throws {
-        let stage = try self.stage(pool: ", retries: {wait: 0s}")
-        let client = try stage.client()
+    @Test func retry_is_an_event_and_final_failure_is_an_error() throws {
+        let harness = try self.harness(pool: ", retries: {wait: 0s}")
+        let client = try harness.client()
         client.send(Self.get())
-        stage.settle()
-        stage.refuse()
-        stage.refuse()
+        harness.settle()
+        harness.refuse()
+        harness.refuse()
         #expect(client.takeText().hasPrefix("HTTP/1.1 502 "))
-        let (count, text) = self.spans(of: stage)
+        let (count, text) = self.spans(of: harness)
         #expect(count == 1)
         for word in ["retry", "connection refused", "error.type", "connection_refused"] {
             #expect(text.contains(word), "\(word)")
         }
-        stage.end()
+        harness.end()
     }
 
     @Test func a_hedge_is_another_event() throws {
-        let stage = try self.stage(pool: ", retries: {per_try_timeout: 100ms, hedge: true}")
-        let client = try stage.client()
+        let harness = try self.harness(pool: ", retries: {per_try_timeout: 100ms, hedge: true}")
+        let client = try harness.client()
         client.send(Self.get())
-        stage.settle()
-        _ = try #require(try stage.accept())
-        stage.pass(.milliseconds(150))
-        let second = try #require(try stage.accept())
+        harness.settle()
+        _ = try #require(try harness.accept())
+        harness.advanceTime(.milliseconds(150))
+        let second = try #require(try harness.accept())
         second.send(Self.ok)
-        stage.settle()
-        let (count, text) = self.spans(of: stage)
+        harness.settle()
+        let (count, text) = self.spans(of: harness)
         #expect(count == 1 && text.contains("hedge") && !text.contains("retry") && text.contains("response timeout"))
-        stage.end()
+        harness.end()
     }
 
-    @Test func answers_of_the_node_have_spans_and_clients_faults_are_no_errors() throws {
-        let stage = try self.stage("routes: [{match: {path: /x}, pool: main}]")
-        let client = try stage.client()
+    @Test func local_responses_have_spans_and_4xx_is_not_an_error() throws {
+        let harness = try self.harness("routes: [{match: {path: /x}, pool: main}]")
+        let client = try harness.client()
         client.send(Self.get())
-        stage.settle()
+        harness.settle()
         #expect(client.takeText().hasPrefix("HTTP/1.1 404 "))
-        let (count, text) = self.spans(of: stage)
+        let (count, text) = self.spans(of: harness)
         #expect(count == 1 && text.contains("no_route") && !text.contains("error.type"))
-        stage.end()
+        harness.end()
     }
 
     @Test func a_WebSocket_has_its_span_when_it_opens() throws {
-        let stage = try self.stage()
+        let harness = try self.harness()
         let upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\n"
-        let answer = "HTTP/1.1 101 Switching Protocols\r\n\(upgrade)\r\n"
-        #expect(try self.context(in: self.forwarded(Self.get(upgrade), by: stage, answer: answer))[3] == "01")
-        #expect(self.spans(of: stage).count == 1)
-        stage.end()
-        #expect(self.spans(of: stage).count == 0)
+        let response = "HTTP/1.1 101 Switching Protocols\r\n\(upgrade)\r\n"
+        #expect(try self.context(in: self.forwarded(Self.get(upgrade), by: harness, response: response))[3] == "01")
+        #expect(self.spans(of: harness).count == 1)
+        harness.end()
+        #expect(self.spans(of: harness).count == 0)
     }
 }

@@ -11,7 +11,7 @@ import Testing
     }
 
     @Test(arguments: [[95, 5], [1], [0, 1], [1, 0], [3, 0, 2, 0, 5], [1_000_000, 1]])
-    func shares_are_in_proportion_over_all_numbers(weights: [Int]) {
+    func shares_are_proportional_to_weights(weights: [Int]) {
         let split = self.split(weights)
         let steps: UInt64 = 100_000
         var counts = weights.map { _ in 0 }
@@ -23,13 +23,13 @@ import Testing
         }
     }
 
-    @Test func the_ends_belong_to_pools_that_have_a_weight() {
+    @Test func extreme_numbers_skip_zero_weight_pools() {
         let split = self.split([0, 2, 3, 0])
         #expect(split.share(for: 0)?.pool == 1)
         #expect(split.share(for: .max)?.pool == 2)
     }
 
-    @Test func a_canary_that_grows_keeps_those_it_has() {
+    @Test func a_growing_canary_keeps_its_clients() {
         let (small, large) = (self.split([95, 5]), self.split([80, 20]))
         var random = FastGenerator(seed: 3)
         for _ in 0..<10_000 {
@@ -40,7 +40,7 @@ import Testing
 
     @Test func keys_that_differ_little_are_spread() {
         let split = self.split([1, 1])
-        let counts = (0..<10_000).map { split.share(for: WeightedSplit.spread(UInt64($0)))?.pool ?? 0 }.reduce(0, +)
+        let counts = (0..<10_000).map { split.share(for: WeightedSplit.mix(UInt64($0)))?.pool ?? 0 }.reduce(0, +)
         #expect((4_600...5_400).contains(counts))
     }
 }

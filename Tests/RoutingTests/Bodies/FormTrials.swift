@@ -33,29 +33,29 @@ import Testing
         }
     }
 
-    @Test func a_form_has_what_its_parts_have() async throws {
+    @Test func form_lookups_match_the_reference() async throws {
         let names = ["a", "b", "ab", "a b", "ä"]
         let table = ByteStringTable(Dictionary(uniqueKeysWithValues: names.enumerated().map { (Array($1.utf8), $0) }))
-        try await tryInputs(2_000) { maker in
-            let text = maker.text(of: Self.pieces, below: 14)
+        try await checkProperty(2_000) { generator in
+            let text = generator.text(of: Self.pieces, below: 14)
             var expected = [FormScanner.LookupResult](repeating: .missing, count: names.count)
             for (name, value) in Self.pairs(text) {
                 guard let name = Self.decoded(name) else {
-                    expected = expected.map { _ in .unclear }
+                    expected = expected.map { _ in .ambiguous }
                     break
                 }
                 guard let place = names.firstIndex(where: { $0.utf8.elementsEqual(name) }) else { continue }
-                let found = Self.decoded(value).map(FormScanner.LookupResult.found) ?? .unclear
-                expected[place] = expected[place] == .missing ? found : .unclear
+                let found = Self.decoded(value).map(FormScanner.LookupResult.found) ?? .ambiguous
+                expected[place] = expected[place] == .missing ? found : .ambiguous
             }
             let found = withBytes(text) { FormScanner.values(of: table, in: $0, within: MatchBudget()) }
             try #require(found == expected, "\(text)")
         }
     }
 
-    @Test func a_query_has_the_same_parts_and_broken_escapes_stand_for_themselves() async throws {
-        try await tryInputs(2_000) { maker in
-            let text = maker.text(of: Self.pieces, below: 14)
+    @Test func query_pairs_match_the_reference_and_keep_invalid_escapes() async throws {
+        try await checkProperty(2_000) { generator in
+            let text = generator.text(of: Self.pieces, below: 14)
             let found = withBytes(text) { bytes in
                 var (pairs, found) = (QueryPairs(bytes), [[[UInt8]]]())
                 while let pair = pairs.next() {

@@ -22,7 +22,7 @@ import Testing
             JSONScanner.values(at: JSONPointerTree(pointers), in: bytes, within: budget).map { finding in
                 switch finding {
                 case .missing: "missing"
-                case .unclear: "unclear"
+                case .ambiguous: "unclear"
                 case .container: "container"
                 case .string(let value): "\"\(String(decoding: value, as: UTF8.self))\""
                 case .literal(let value): String(decoding: value, as: UTF8.self)
@@ -37,25 +37,25 @@ import Testing
     }
 
     /// A random document with occasional duplicate keys.
-    private static func document(_ maker: inout FuzzInputGenerator, depth: Int = 0) -> String {
-        let values = (0..<maker.below(4)).map { _ in depth > 3 ? "7" : self.document(&maker, depth: depth + 1) }
-        switch maker.below(4) {
+    private static func document(_ generator: inout FuzzInputGenerator, depth: Int = 0) -> String {
+        let values = (0..<generator.below(4)).map { _ in depth > 3 ? "7" : self.document(&generator, depth: depth + 1) }
+        switch generator.below(4) {
         case 0: return "[\(values.joined(separator: ","))]"
         case 1 where depth > 0:
-            return maker.element(["1", "null", #""\u0061b""#, "-0.5e+3", #""\ud83d\ude00\n""#, "true"])
+            return generator.element(["1", "null", #""\u0061b""#, "-0.5e+3", #""\ud83d\ude00\n""#, "true"])
         default:
-            let members = values.map { "\"\(maker.element(["a", "b", "c", "1", "\\u0062"]))\":\($0)" }
+            let members = values.map { "\"\(generator.element(["a", "b", "c", "1", "\\u0062"]))\":\($0)" }
             return "{\(members.joined(separator: " , "))}"
         }
     }
 
-    @Test func one_walk_finds_what_a_reader_of_the_whole_finds_trials() async throws {
+    @Test func single_pass_matches_the_reference_parser_fuzz() async throws {
         let pointers = Self.pointers
         let numbers = Dictionary(uniqueKeysWithValues: pointers.enumerated().map { ($1, $0) })
         let signs = "{}[],:\"\\ \n0-.eEut".map(String.init) + ["\\u00", "\\ud800", "\"a\":", "\0", "é", "//"]
-        try await tryInputs(700) { maker in
-            var text = Self.document(&maker)
-            if maker.chance(50) { text = maker.mutated(text, changes: 2, pieces: signs) }
+        try await checkProperty(700) { generator in
+            var text = Self.document(&generator)
+            if generator.chance(50) { text = generator.mutated(text, changes: 2, pieces: signs) }
             let found = self.find(numbers, in: text)
             let whole = ReferenceJSON(Array(text.utf8))
             for (number, pointer) in pointers.enumerated() {
@@ -65,16 +65,16 @@ import Testing
                 )
             }
             // A pointer gives the same result alone as in a set.
-            let pointer = maker.element(pointers)
+            let pointer = generator.element(pointers)
             try #require(self.find([pointer: 0], in: text)[0] == found[numbers[pointer] ?? 0], "\(text)")
         }
     }
 
-    @Test func a_document_is_unclear_once_the_budget_is_spent() {
+    @Test func an_exhausted_budget_makes_results_ambiguous() {
         let text = "[\(String(repeating: "1,", count: 3_000))1]"
         #expect(self.find([["0"]: 0], in: text) == ["1"])
         let budget = MatchBudget()
-        budget.renew(used: MatchBudget.timeMax + 1)
+        budget.reset(used: MatchBudget.timeMax + 1)
         #expect(self.find([["0"]: 0], in: text, within: budget) == ["unclear"])
     }
 
@@ -99,7 +99,7 @@ import Testing
         #"{"a":"\ud800\u0041"}"#, #"{"a":1}x"#, #"{"a":1}{}"#, "{'a':1}", "{a:1}", "\u{FEFF}{\"a\":1}", #"{"a":NaN}"#,
         "{\"a\":1}\0", #"{"a":1}/**/"#,
     ])
-    func what_is_no_document_is_unclear(text: String) {
+    func invalid_json_is_ambiguous(text: String) {
         #expect(self.find("/a", in: text) == "unclear")
         #expect(self.find("/b", in: text) == "unclear")
     }
@@ -107,11 +107,11 @@ import Testing
     @Test(arguments: [
         #"{"a":1,"a":2}"#, #"{"a":{"b":1},"a":{}}"#, #"{"a":1,"\u0061":2}"#, #"{"a":{"b":1,"c":2,"b":1}}"#,
     ])
-    func a_name_that_occurs_twice_on_the_way_is_unclear(text: String) {
+    func a_duplicate_key_on_the_path_is_ambiguous(text: String) {
         #expect(self.find(text.contains("b") ? "/a/b" : "/a", in: text) == "unclear")
     }
 
-    @Test func a_name_that_occurs_twice_beside_the_way_does_not_matter() {
+    @Test func a_duplicate_key_off_the_path_is_ignored() {
         #expect(self.find("/a", in: #"{"b":1,"b":2,"a":{"c":1,"c":2}}"#) == "container")
     }
 
@@ -124,7 +124,7 @@ import Testing
         #expect(self.find("/a", in: nested(100_000)) == "unclear")
     }
 
-    @Test func every_beginning_and_every_changed_byte_is_survived() {
+    @Test func truncated_and_mutated_documents_do_not_crash() {
         let text = Array(#"{"a":[1,{"b":"\u0041\n","c":[true,null,-1.5e3]}],"d":{"e":"f"}}"#.utf8)
         var random = FastGenerator(seed: 7)
         for end in text.indices {
@@ -155,7 +155,7 @@ import Testing
     @Test func several_fields_are_found_at_once() {
         let names = ByteStringTable([Array("a".utf8): 0, Array("b".utf8): 1, Array("c".utf8): 2, Array("d".utf8): 3])
         let found = withBytes("b=1&a=x&%61=y&c=%") { FormScanner.values(of: names, in: $0, within: MatchBudget()) }
-        #expect(found == [.unclear, .found(Array("1".utf8)), .unclear, .missing])
+        #expect(found == [.ambiguous, .found(Array("1".utf8)), .ambiguous, .missing])
     }
 
     @Test(arguments: ["", "b=1", "aa=1", "A=1", "&", "=1"])
@@ -164,7 +164,7 @@ import Testing
     }
 
     @Test(arguments: ["a=1&a=1", "a=%", "a=%2", "a=%zz", "%=1&a=1", "a=1&%61=2"])
-    func what_readers_may_disagree_on_is_unclear(text: String) {
-        #expect(self.find("a", in: text) == .unclear)
+    func duplicates_and_invalid_escapes_are_ambiguous(text: String) {
+        #expect(self.find("a", in: text) == .ambiguous)
     }
 }

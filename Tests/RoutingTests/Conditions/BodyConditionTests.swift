@@ -10,22 +10,22 @@ import Testing
         _ place: Route.Body.Selector,
         _ test: Route.Body.Test,
         limit: Int = 100,
-        fields: [String] = ["Content-Length: 50"],
+        headers: [String] = ["Content-Length: 50"],
         body: String?
     ) throws -> BodyCondition.MatchResult {
         var book = RequestAttributeRegistry()
-        let condition = try BodyCondition(Route.Body(place: place, test: test, limit: limit), &book)
+        let condition = try BodyCondition(Route.Body(selector: place, test: test, limit: limit), &book)
         let places = RequestAttributeIndex(book)
-        let verdict = Sample.withRequest(line: "POST / HTTP/1.1", fields: fields) { parser, raw in
+        let verdict = Sample.withRequest(line: "POST / HTTP/1.1", headers: headers) { parser, raw in
             func verdict(_ body: RequestBodyView) -> BodyCondition.MatchResult {
                 let request = RouteMatchContext(
                     RequestView(parser, raw),
                     path: parser.request.path.slice(of: raw),
                     body: body,
                     budget: MatchBudget(),
-                    places: places
+                    attributes: places
                 )
-                return condition.verdict(request)
+                return condition.evaluate(request)
             }
             guard let body else { return verdict(.unread) }
             return withBytes(body) { verdict(.whole($0)) }
@@ -37,7 +37,7 @@ import Testing
         try self.verdict(.json(pointer: ["a"]), test, body: body) == .matches
     }
 
-    @Test func texts_and_literals_are_told_apart() throws {
+    @Test func strings_and_literals_are_distinct() throws {
         #expect(try self.json(.text("1"), #"{"a":"1"}"#))
         #expect(try !self.json(.text("1"), #"{"a":1}"#))
         #expect(try self.json(.literal("1"), #"{"a":1}"#))
@@ -50,38 +50,38 @@ import Testing
         #expect(try !self.json(.regex("[a-c]+"), #"{"a":"abcd"}"#), "a value's expression is for the whole")
     }
 
-    @Test func presence_is_about_any_value_and_absence_needs_a_document() throws {
+    @Test func presence_matches_any_value_and_absence_needs_valid_json() throws {
         for value in ["1", "null", "\"\"", "{}", "[]"] { #expect(try self.json(.present(true), "{\"a\":\(value)}")) }
         #expect(try !self.json(.present(false), #"{"a":1}"#))
         #expect(try self.json(.present(false), "{}"))
         #expect(try !self.json(.present(false), "no document"))
     }
 
-    @Test func an_expression_for_the_body_matches_any_part_of_it() throws {
+    @Test func a_body_regex_is_unanchored() throws {
         #expect(try self.verdict(.whole, .regex("b+"), body: "a\nbb\nc") == .matches)
         #expect(try self.verdict(.whole, .regex("^b+$"), body: "a\nbb\nc") == .fails)
     }
 
-    @Test func an_expression_that_backtracks_without_end_matches_nothing_soon() throws {
+    @Test func catastrophic_backtracking_fails_quickly() throws {
         let body = String(repeating: "a", count: 90)
         #expect(try self.verdict(.whole, .regex("(a+)+b"), body: body) == .fails)
     }
 
     @Test func a_body_over_the_limit_fails_without_being_read() throws {
         #expect(try self.verdict(.whole, .regex("x"), limit: 49, body: nil) == .fails)
-        #expect(try self.verdict(.whole, .regex("x"), limit: 50, body: nil) == .unknown)
+        #expect(try self.verdict(.whole, .regex("x"), limit: 50, body: nil) == .needsBody)
         #expect(try self.verdict(.whole, .regex("x"), limit: 3, body: "xxxx") == .fails)
         #expect(try self.verdict(.whole, .regex("x"), limit: 4, body: "xxxx") == .matches)
     }
 
-    @Test func a_form_has_to_be_said_to_be_one() throws {
+    @Test func a_form_requires_its_content_type() throws {
         func form(_ type: String?, _ body: String?) throws -> BodyCondition.MatchResult {
-            let fields = ["Content-Length: 3"] + (type.map { ["Content-Type: \($0)"] } ?? [])
-            return try self.verdict(.form(name: "a"), .text("1"), fields: fields, body: body)
+            let headers = ["Content-Length: 3"] + (type.map { ["Content-Type: \($0)"] } ?? [])
+            return try self.verdict(.form(name: "a"), .text("1"), headers: headers, body: body)
         }
         for type in ["application/x-www-form-urlencoded", "Application/X-WWW-Form-Urlencoded ;charset=utf-8"] {
             #expect(try form(type, "a=1") == .matches)
-            #expect(try form(type, nil) == .unknown)
+            #expect(try form(type, nil) == .needsBody)
         }
         for type in [nil, "text/plain", "application/x-www-form-urlencodedx"] {
             #expect(try form(type, "a=1") == .fails)
@@ -89,15 +89,15 @@ import Testing
         }
     }
 
-    @Test func routes_before_and_behind_one_with_a_body_keep_their_order() throws {
-        let body = Route.Body(place: .json(pointer: ["a"]), test: .text("x"), limit: 100)
+    @Test func body_conditions_preserve_route_order() throws {
+        let body = Route.Body(selector: .json(pointer: ["a"]), test: .text("x"), limit: 100)
         let routes = [
             Route(match: .init(path: .exact("/first")), pool: 0), Route(match: .init(body: body), pool: 1),
             Route(match: .init(), pool: 2),
         ]
         let router = try Router(routes)
         func target(_ path: String, _ body: String?) throws -> RouteTarget {
-            let target = Sample.withRequest(line: "POST \(path) HTTP/1.1", fields: ["Content-Length: 5"]) {
+            let target = Sample.withRequest(line: "POST \(path) HTTP/1.1", headers: ["Content-Length: 5"]) {
                 parser,
                 raw in
                 guard let body else { return router.target(for: RequestView(parser, raw), body: .unread) }
@@ -106,7 +106,7 @@ import Testing
             return try #require(target)
         }
         #expect(try target("/first", nil) == .pool(0))
-        #expect(try target("/", nil) == .body)
+        #expect(try target("/", nil) == .needsBody)
         #expect(try target("/", #"{"a":"x"}"#) == .pool(1))
         #expect(try target("/", #"{"a":"y"}"#) == .pool(2))
         #expect(router.bodyLimit == 100)

@@ -22,7 +22,7 @@ import Testing
     }
 
     @Test(arguments: 0..<40)
-    func a_table_knows_what_its_dictionary_knows(seed: Int) {
+    func lookups_match_a_dictionary(seed: Int) {
         var random = FastGenerator(seed: UInt64(seed))
         func key() -> [UInt8] { (0..<random.below(4)).map { _ in UInt8(random.below(6)) } }
         var values: [[UInt8]: Int] = [:]

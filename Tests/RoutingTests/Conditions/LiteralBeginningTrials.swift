@@ -11,19 +11,19 @@ import Testing
         "(?i)", "\\d", "\\Q", "\\E", "\\", "(?#a)", "(?x)", "#", "\\K", "(*ACCEPT)",
     ]
 
-    @Test func expressions_match_as_without_it_trials() async throws {
-        try await tryInputs(2_000) { maker in
-            let start = maker.element(["^", "^", "^/a", "^a", "", "a", "(?i)a"])
-            let pattern = start + maker.text(of: Self.pieces, below: 6)
+    @Test func the_prefix_does_not_change_matches_fuzz() async throws {
+        try await checkProperty(2_000) { generator in
+            let start = generator.element(["^", "^", "^/a", "^a", "", "a", "(?i)a"])
+            let pattern = start + generator.text(of: Self.pieces, below: 6)
             // Wrapping the pattern in a group disables the optimization.
             let grouped = "(?:\(pattern))"
             for searches in [false, true] {
-                guard let plain = try? RegularExpression(pattern, searches: searches),
-                    let other = try? RegularExpression(grouped, searches: searches)
+                guard let plain = try? RegularExpression(pattern, isUnanchored: searches),
+                    let other = try? RegularExpression(grouped, isUnanchored: searches)
                 else { continue }
-                try #require(RegexLiteralPrefix.bytes(of: grouped, searches: searches).isEmpty)
+                try #require(RegexLiteralPrefix.bytes(of: grouped, isUnanchored: searches).isEmpty)
                 for _ in 0..<8 {
-                    let value = maker.text(
+                    let value = generator.text(
                         of: ["a", "b", "/", "A", "é", " ", ".", "1", "#", "{", "2}", "\n"],
                         below: 6
                     )
@@ -40,7 +40,7 @@ import Testing
         ("^/old-12/(.*)$", "/old-12"), ("^/a\\.php$", "/a.ph"), ("^/abc", "/abc"), ("^/ab?", "/a"), ("^/ab{2}", "/a"),
         ("^/a\\E*", "/"), ("^/a|b", ""), ("/a", ""), ("^(?i)a", ""), ("^\\d", ""), ("^", ""), ("", ""),
     ])
-    func literal_bytes_are_known(pattern: String, beginning: String) {
-        #expect(RegexLiteralPrefix.bytes(of: pattern, searches: true) == Array(beginning.utf8))
+    func the_literal_prefix_is_extracted(pattern: String, beginning: String) {
+        #expect(RegexLiteralPrefix.bytes(of: pattern, isUnanchored: true) == Array(beginning.utf8))
     }
 }

@@ -13,12 +13,12 @@ import Testing
         ("a(?#()|b", "/a/", "c"), ("a|\u{301}", "/a/", "c"), (#"a\Q$"#, "a$b", "a"),
     ])
     func searchKeepsItsMeaningAsAFullMatch(regex: String, matching: String, other: String) throws {
-        let rewritten = Pattern(kind: .expression, text: regex).expression
+        let rewritten = Pattern(kind: .regexSearch, text: regex).regex
         #expect(try matches(rewritten, matching) == true)
         #expect(try matches(rewritten, other) == false)
     }
 
     @Test func negationAnchorsEveryAlternative() throws {
-        #expect(try matches(Pattern.opposite(of: "(?:a)|(?:b)"), "ab") == true)
+        #expect(try matches(Pattern.negated(of: "(?:a)|(?:b)"), "ab") == true)
     }
 }

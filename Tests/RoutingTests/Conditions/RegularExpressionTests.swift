@@ -6,8 +6,8 @@ import Testing
 @Suite struct RegularExpressionTests {
     /// Matches a value; nil if the match is aborted.
     private func matches(_ pattern: String, _ value: String) throws -> Bool? {
-        let expression = try RegularExpression(pattern)
-        return withBytes(value) { expression.matches($0, within: MatchBudget()) }
+        let regex = try RegularExpression(pattern)
+        return withBytes(value) { regex.matches($0, within: MatchBudget()) }
     }
 
     @Test(arguments: [
@@ -23,17 +23,17 @@ import Testing
     }
 
     @Test func values_are_bytes() throws {
-        let expression = try RegularExpression("a.b")
+        let regex = try RegularExpression("a.b")
         let bytes: [UInt8] = [0x61, 0xFF, 0x62]
         let budget = MatchBudget()
-        #expect(bytes.withUnsafeBytes { expression.matches($0, within: budget) } == true)
-        #expect([UInt8]([0x61, 0, 0x62]).withUnsafeBytes { expression.matches($0, within: budget) } == true)
+        #expect(bytes.withUnsafeBytes { regex.matches($0, within: budget) } == true)
+        #expect([UInt8]([0x61, 0, 0x62]).withUnsafeBytes { regex.matches($0, within: budget) } == true)
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
         #expect(try RegularExpression("").matches(nothing, within: budget) == true)
     }
 
     @Test(arguments: ["(a+)+b", "(a|aa)+b", "(a|a)*b", "(.*)*b", "(?:a?){40}a{40}b", "((a*)*)*b", "(a*)*\\1b"])
-    func backtracking_without_end_is_given_up(pattern: String) throws {
+    func catastrophic_backtracking_is_aborted(pattern: String) throws {
         // Without a limit these would effectively never finish. The value contains `b`, or PCRE2 would fail
         // immediately.
         for count in [40, 5_000] {
@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func a_match_that_needs_more_steps_than_the_limit_is_unclear() throws {
+    @Test func a_match_over_the_step_limit_is_aborted() throws {
         // The second alternative matches after ten thousand to a million attempts at the first.
         let pattern = "(?:a|aa)+b|a*bc"
         #expect(try self.matches(pattern, String(repeating: "a", count: 10) + "bc") == true)
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test(arguments: ["/[a-z/]*", "(/[a-z]+)*", "/(?:[a-z]|/)*", "/.*/a", "(?:/[^/]*)+"])
-    func long_values_of_an_honest_client_are_matched(pattern: String) throws {
+    func long_legitimate_values_match(pattern: String) throws {
         #expect(try self.matches(pattern, String(repeating: "/a", count: 1_000)) == true)
     }
 
@@ -59,28 +59,28 @@ import Testing
         ("/(a)|/(b)|/(c)(d)?", "/a", ["/a", "a", "", "", ""]), ("/(a)|/(b)|/(c)(d)?", "/c", ["/c", "", "", "c", ""]),
         ("/api(/v1)?/(.*)", "/api/v1/x", ["/api/v1/x", "/v1", "x"]), ("/(a)(b)?", "/c", []), ("(x)?", "", ["", ""]),
     ])
-    func a_group_that_took_no_part_is_empty(pattern: String, value: String, groups: [String]) throws {
+    func an_unmatched_group_is_empty(pattern: String, value: String, groups: [String]) throws {
         let bytes = Array(value.utf8)
         let found = try RegularExpression(pattern).groups(bytes)
         #expect(found.map { String(decoding: bytes[$0], as: UTF8.self) } == groups)
     }
 
-    @Test func what_is_wrong_with_a_pattern_is_said() throws {
+    @Test func compilation_errors_are_reported() throws {
         #expect(RegularExpression.validate("/a[0-9]+") == nil)
-        let fault = try #require(RegularExpression.validate("/a(b"))
-        #expect(fault.contains("parenthes") && fault.hasSuffix("at offset 4"))
+        let message = try #require(RegularExpression.validate("/a(b"))
+        #expect(message.contains("parenthes") && message.hasSuffix("at offset 4"))
         #expect(RegularExpression.validate("a{2,1}") != nil)
         #expect(RegularExpression.validate("[z-a]") != nil)
     }
 
-    @Test func one_expression_serves_several_threads() async throws {
-        let expression = try RegularExpression("/(a|b)+/[0-9]+")
+    @Test func a_regex_is_thread_safe() async throws {
+        let regex = try RegularExpression("/(a|b)+/[0-9]+")
         let counts = await withTaskGroup(of: Int.self) { group in
             for _ in 0..<4 {
                 group.addTask {
                     (0..<2_000).count { number in
                         let path = "/ab\(number % 2 == 0 ? "" : "c")/\(number)"
-                        return withBytes(path) { expression.matches($0, within: MatchBudget()) } == true
+                        return withBytes(path) { regex.matches($0, within: MatchBudget()) } == true
                     }
                 }
             }
@@ -91,71 +91,71 @@ import Testing
 
     @Test(arguments: ["foo.*(bar|qux)", "<order>[^!]*(urgent|rush)", "(?s)bar.*y$", "x\\z|foo bar"])
     func a_search_matches_however_long_the_rest_is(pattern: String) throws {
-        let expression = try RegularExpression(pattern, searches: true)
+        let regex = try RegularExpression(pattern, isUnanchored: true)
         for padding in [0, 5_100, 60_000] {
             let text = String(repeating: "-", count: padding / 2) + "<order>foo bar urgent"
-            #expect(self.finds(expression, text + String(repeating: "y", count: padding) + "y") == true)
-            #expect(self.finds(expression, text.replacing("o", with: "0") + "!") == false)
+            #expect(self.finds(regex, text + String(repeating: "y", count: padding) + "y") == true)
+            #expect(self.finds(regex, text.replacing("o", with: "0") + "!") == false)
         }
     }
 
-    @Test func a_search_finds_what_begins_at_any_place() throws {
-        let expression = try RegularExpression("needle|^$", searches: true)
-        for place in [0, 1, 4_094, 4_095, 4_096, 12_287, 12_288, 30_000] {
-            #expect(self.finds(expression, String(repeating: "x", count: place) + "needle") == true)
+    @Test func a_search_matches_at_any_offset() throws {
+        let regex = try RegularExpression("needle|^$", isUnanchored: true)
+        for offset in [0, 1, 4_094, 4_095, 4_096, 12_287, 12_288, 30_000] {
+            #expect(self.finds(regex, String(repeating: "x", count: offset) + "needle") == true)
         }
-        #expect(self.finds(expression, "") == true && self.finds(expression, "x") == false)
+        #expect(self.finds(regex, "") == true && self.finds(regex, "x") == false)
     }
 
     @Test(arguments: [("<a>.{0,4000}</a>", "<a>", "</b>"), ("(a+)+b", "a", "cb")])
-    func a_search_that_costs_too_much_is_given_up_and_counted(pattern: String, piece: String, end: String) throws {
-        let expression = try RegularExpression(pattern, searches: true)
-        let before = RegularExpression.givenUpCount
+    func an_expensive_search_is_aborted_and_counted(pattern: String, piece: String, end: String) throws {
+        let regex = try RegularExpression(pattern, isUnanchored: true)
+        let before = RegularExpression.abortedMatchCount
         // The end keeps PCRE2 from seeing at once that there is no match.
         let text = String(repeating: piece, count: 1_000_000 / piece.utf8.count) + end
-        #expect(self.finds(expression, text) == nil)
-        #expect(RegularExpression.givenUpCount > before)
+        #expect(self.finds(regex, text) == nil)
+        #expect(RegularExpression.abortedMatchCount > before)
     }
 
-    private func finds(_ expression: RegularExpression, _ text: String) -> Bool? {
-        withBytes(text) { expression.matches($0, within: MatchBudget()) }
+    private func finds(_ regex: RegularExpression, _ text: String) -> Bool? {
+        withBytes(text) { regex.matches($0, within: MatchBudget()) }
     }
 
-    @Test func many_values_of_one_request_cost_no_more_than_a_few() throws {
-        let expression = try RegularExpression("(?:a|aa)+b|a*bc")
+    @Test func the_budget_bounds_many_matches() throws {
+        let regex = try RegularExpression("(?:a|aa)+b|a*bc")
         // Each takes some ten thousand steps, which is within the limit of one match.
         let value = String(repeating: "a", count: 18) + "bd"
         let budget = MatchBudget()
         let results = withBytes(value) { value in
-            (0..<20_000).map { _ in expression.matches(value, within: budget) }
+            (0..<20_000).map { _ in regex.matches(value, within: budget) }
         }
-        #expect(results.first == .some(false) && results.last == .some(nil) && budget.isSpent)
-        budget.renew()
-        #expect(withBytes(value) { expression.matches($0, within: budget) } == false)
+        #expect(results.first == .some(false) && results.last == .some(nil) && budget.isExhausted)
+        budget.reset()
+        #expect(withBytes(value) { regex.matches($0, within: budget) } == false)
     }
 
     /// With 7 letters the short search suffices; with 18 it does not.
     @Test(arguments: [7, 18])
-    func many_searches_of_one_request_cost_no_more_than_a_few(letters: Int) throws {
-        let expression = try RegularExpression("(?:a|aa)+b", searches: true)
+    func the_budget_bounds_many_searches(letters: Int) throws {
+        let regex = try RegularExpression("(?:a|aa)+b", isUnanchored: true)
         let budget = MatchBudget()
         // The `b` at the end keeps PCRE2 from seeing at once that there is no match.
         let results = withBytes(String(repeating: "a", count: letters) + "cb") { value in
-            (0..<200_000).map { _ in expression.matches(value, within: budget) }
+            (0..<200_000).map { _ in regex.matches(value, within: budget) }
         }
-        #expect(results.first == .some(false) && results.last == .some(nil) && budget.isSpent)
+        #expect(results.first == .some(false) && results.last == .some(nil) && budget.isExhausted)
     }
 
-    @Test func the_clock_is_not_read_for_each_expression() throws {
-        let expressions = try (0..<1_000).map { try RegularExpression("/x\($0)/", searches: true) }
+    @Test func the_clock_is_not_read_for_each_regex() throws {
+        let regexes = try (0..<1_000).map { try RegularExpression("/x\($0)/", isUnanchored: true) }
         let budget = MatchBudget()
         let found = withBytes("/a/path/that/none/of/them/matches") { value in
-            expressions.contains { $0.matches(value, within: budget) != false }
+            regexes.contains { $0.matches(value, within: budget) != false }
         }
-        #expect(!found && budget.lookCount > 0 && budget.lookCount < 20)
+        #expect(!found && budget.clockCheckCount > 0 && budget.clockCheckCount < 20)
     }
 
-    @Test func a_pattern_is_compiled_once_while_it_is_in_use_and_forgotten_afterwards() throws {
+    @Test func a_regex_is_cached_while_in_use() throws {
         let kept = try RegularExpression.shared("/kept/.*")
         weak let dropped = try RegularExpression.shared("/dropped/.*")
         var number = 0

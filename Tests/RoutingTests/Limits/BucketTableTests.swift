@@ -10,7 +10,7 @@ import Testing
     private let bucket = TokenBucket(RateLimit(requests: 10, period: .seconds(1), burst: 5, key: nil))
     private let now: UInt64 = 1 << 50
 
-    private func hash(_ number: Int) -> UInt64 { WeightedSplit.spread(UInt64(number)) }
+    private func hash(_ number: Int) -> UInt64 { WeightedSplit.mix(UInt64(number)) }
 
     /// Takes tokens until there is none.
     private func drain(_ table: TokenBucketTable, _ key: UInt64, at now: UInt64) -> Int {
@@ -25,7 +25,7 @@ import Testing
         #expect(self.drain(table, 0, at: self.now) == 5 && self.drain(table, 0, at: self.now) == 0)
     }
 
-    @Test func whoever_is_over_its_limit_stays_known_however_many_others_come() {
+    @Test func a_limited_key_is_not_evicted_by_many_others() {
         let table = TokenBucketTable(sets: 16)
         let greedy = (0..<32).map { self.hash($0) }
         for key in greedy { #expect(self.drain(table, key, at: self.now) == 5) }
@@ -36,7 +36,7 @@ import Testing
         #expect(forgotten == 0)
     }
 
-    @Test func a_bucket_that_is_full_again_gives_way_without_loss() {
+    @Test func a_refilled_bucket_is_evicted_without_loss() {
         let table = TokenBucketTable(sets: 1)
         for round in 0..<100 {
             // The table holds eight buckets, and all refill within half a second.
@@ -61,7 +61,7 @@ import Testing
 
     // MARK: Other nodes
 
-    @Test func what_others_let_through_is_missing_here() {
+    @Test func remote_consumption_is_deducted() {
         let table = TokenBucketTable(sets: 4)
         table.charge(300_000_000, key: 7, now: self.now)
         #expect(self.drain(table, 7, at: self.now) == 2)
@@ -72,38 +72,38 @@ import Testing
         #expect(self.drain(table, 7, at: self.now + 7 * 86_400 * 1_000_000_000) == 5)
     }
 
-    @Test func what_was_taken_is_told_once_and_only_as_long_as_it_matters() {
+    @Test func consumption_is_reported_once_until_refilled() {
         let table = TokenBucketTable(sets: 4)
-        #expect(table.takeUntold(atMost: 9, now: self.now).isEmpty)
+        #expect(table.takeUnreported(atMost: 9, now: self.now).isEmpty)
         for key in 1...3 as ClosedRange<UInt64> {
             for _ in 0..<key { _ = table.take(from: self.bucket, key: key, now: self.now) }
         }
         // By then the first bucket is full again.
-        let told = table.takeUntold(atMost: 9, now: self.now + 100_000_000)
-        #expect(told.map(\.key) == [2, 3] && told.map(\.nanoseconds) == [200_000_000, 300_000_000])
-        #expect(table.takeUntold(atMost: 9, now: self.now + 100_000_000).isEmpty)
+        let reported = table.takeUnreported(atMost: 9, now: self.now + 100_000_000)
+        #expect(reported.map(\.key) == [2, 3] && reported.map(\.nanoseconds) == [200_000_000, 300_000_000])
+        #expect(table.takeUnreported(atMost: 9, now: self.now + 100_000_000).isEmpty)
         // Remote consumption is not reported again.
         table.charge(1_000_000_000, key: 5, now: self.now)
-        #expect(table.takeUntold(atMost: 9, now: self.now).isEmpty)
+        #expect(table.takeUnreported(atMost: 9, now: self.now).isEmpty)
     }
 
-    @Test func all_that_was_taken_is_told_in_time() {
+    @Test func all_consumption_is_eventually_reported() {
         let table = TokenBucketTable(sets: 16)
         for key in 1...20 as ClosedRange<UInt64> {
             for _ in 0..<(1 + key % 5) { _ = table.take(from: self.bucket, key: key, now: self.now) }
         }
-        var told: [UInt64: UInt64] = [:]
+        var reported: [UInt64: UInt64] = [:]
         var last = UInt64.max
         for _ in 0..<5 {
-            let part = table.takeUntold(atMost: 4, now: self.now)
+            let part = table.takeUnreported(atMost: 4, now: self.now)
             #expect(part.count == 4)
             // The most used buckets are reported first.
             let most = part.map(\.nanoseconds).max() ?? 0
             #expect(most <= last)
             last = part.map(\.nanoseconds).min() ?? 0
-            for (key, nanoseconds) in part { told[key, default: 0] += nanoseconds }
+            for (key, nanoseconds) in part { reported[key, default: 0] += nanoseconds }
         }
-        for key in 1...20 as ClosedRange<UInt64> { #expect(told[key] == (1 + key % 5) * 100_000_000) }
-        #expect(table.takeUntold(atMost: 4, now: self.now).isEmpty)
+        for key in 1...20 as ClosedRange<UInt64> { #expect(reported[key] == (1 + key % 5) * 100_000_000) }
+        #expect(table.takeUnreported(atMost: 4, now: self.now).isEmpty)
     }
 }

@@ -17,18 +17,18 @@ import Testing
     }
 
     private func report(_ count: UInt32, asks: Bool = true, key: UInt64 = key) -> ClientConnectionCounts.Report {
-        .init(key: key, count: count, asks: asks)
+        .init(key: key, count: count, requestsCounts: asks)
     }
 
     @Test("releasing a connection admits another, and idle clients are removed")
     func alone() {
         let table = ClientConnectionCounts()
-        #expect((0..<4).map { _ in table.enter(Self.key, limit: 3) } == [true, true, true, false])
-        #expect(table.enter(8 << 60, limit: 3))
-        table.leave(Self.key)
-        #expect(table.enter(Self.key, limit: 3) && !table.enter(Self.key, limit: 3))
-        for _ in 0..<3 { table.leave(Self.key) }
-        table.leave(8 << 60)
+        #expect((0..<4).map { _ in table.acquire(Self.key, limit: 3) } == [true, true, true, false])
+        #expect(table.acquire(8 << 60, limit: 3))
+        table.release(Self.key)
+        #expect(table.acquire(Self.key, limit: 3) && !table.acquire(Self.key, limit: 3))
+        for _ in 0..<3 { table.release(Self.key) }
+        table.release(8 << 60)
         #expect(table.clientCount == 0)
         #expect(table.reports(atMost: 9).isEmpty)
     }
@@ -38,16 +38,16 @@ import Testing
         let table = self.table(of: 3)
         table.receive([self.report(2)], from: "b")
         table.receive([self.report(1)], from: "c")
-        #expect(table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
+        #expect(table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4))
         // Repeating a report changes nothing.
         table.receive([self.report(2)], from: "b")
-        #expect(!table.enter(Self.key, limit: 4))
+        #expect(!table.acquire(Self.key, limit: 4))
         table.receive([self.report(0)], from: "c")
-        #expect(table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
+        #expect(table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4))
         table.forget("b")
         table.forget("b")
-        #expect(table.enter(Self.key, limit: 4) && table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
-        for _ in 0..<4 { table.leave(Self.key) }
+        #expect(table.acquire(Self.key, limit: 4) && table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4))
+        for _ in 0..<4 { table.release(Self.key) }
         _ = table.reports(atMost: 9)
         #expect(table.clientCount == 0)
     }
@@ -55,13 +55,13 @@ import Testing
     @Test("a client is reported from half of a node's share, or on request")
     func reports() {
         let table = self.table(of: 2)
-        for _ in 0..<4 { _ = table.enter(Self.key, limit: 20) }
+        for _ in 0..<4 { _ = table.acquire(Self.key, limit: 20) }
         #expect(table.reports(atMost: 9).isEmpty)
         table.receive([self.report(9)], from: "b")
         #expect(table.reports(atMost: 9) == [self.report(4, asks: false)])
-        _ = table.enter(Self.key, limit: 20)
+        _ = table.acquire(Self.key, limit: 20)
         #expect(table.reports(atMost: 9) == [self.report(5)])
-        table.leave(Self.key)
+        table.release(Self.key)
         #expect(table.reports(atMost: 9) == [self.report(4, asks: false)])
         table.receive([self.report(3, asks: false)], from: "b")
         #expect(table.reports(atMost: 9).isEmpty)
@@ -74,7 +74,7 @@ import Testing
     func bounded() {
         let table = self.table(of: 2)
         for client in 1...9 as ClosedRange<UInt64> {
-            for _ in 0..<client { _ = table.enter(client << 58, limit: 9) }
+            for _ in 0..<client { _ = table.acquire(client << 58, limit: 9) }
         }
         #expect(table.reports(atMost: 3).map(\.count) == [7, 8, 9])
     }
@@ -82,15 +82,15 @@ import Testing
     @Test("counts are per limit, survive a limit change, and skip exempt clients")
     func limiter() throws {
         let counts = ClientConnectionCounts()
-        let maker = LimiterFactory(listener: "web", table: TokenBucketTable(sets: 1), clients: counts)
-        func enters(_ limit: Int, _ client: String, _ fields: String..., key: Pool.HashKey = .clientIP) throws -> Bool {
+        let generator = LimiterFactory(listener: "web", table: TokenBucketTable(sets: 1), clients: counts)
+        func enters(_ limit: Int, _ client: String, _ headers: String..., key: Pool.HashKey = .clientIP) throws -> Bool {
             let exempt = AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)
-            let limiter = try #require(maker.make(ClientLimit(connections: limit, key: key, except: [exempt])))
+            let limiter = try #require(generator.make(ClientLimit(connections: limit, key: key, except: [exempt])))
             let address = try #require(IPAddress(client))
-            let outcome = Sample.withRequest(fields: fields) { parser, bytes in
-                limiter.enter(RequestView(parser, bytes, client: RequestClient(address: address)))
+            let outcome = Sample.withRequest(headers: headers) { parser, bytes in
+                limiter.admit(RequestView(parser, bytes, client: RequestClient(address: address)))
             }
-            if case .refused(let reason) = try #require(outcome) {
+            if case .rejected(let reason) = try #require(outcome) {
                 #expect(reason == .clientLimit)
                 return false
             }
@@ -119,16 +119,16 @@ import Testing
             """.replacing("a:1", with: "127.0.0.1:1")
         let listeners = try Configuration.load(yaml: yaml, file: "") { _ in nil }.listeners
         let limits = listeners.map { listener in
-            L4ClientLimits(listener, maker: LimiterFactory(listener: listener.name, table: TokenBucketTable(sets: 16)))
+            L4ClientLimits(listener, factory: LimiterFactory(listener: listener.name, table: TokenBucketTable(sets: 16)))
         }
         #expect(limits[0] == nil)
         func outcome(_ address: String) -> String {
-            switch limits[1]?.enter(IPAddress(address), now: 1 << 50) {
+            switch limits[1]?.admit(IPAddress(address), now: 1 << 50) {
             case .counted(let connection)?:
-                if address.hasSuffix("9") { connection.leave() }
+                if address.hasSuffix("9") { connection.release() }
                 return "in"
-            case .refused(let reason)?: return "\(reason)"
-            case .free?, nil: return "free"
+            case .rejected(let reason)?: return "\(reason)"
+            case .unlimited?, nil: return "free"
             }
         }
         #expect((0..<4).map { _ in outcome("192.0.2.1") } == ["in", "in", "clientLimit", "rateLimited"])

@@ -18,11 +18,11 @@ import Testing
         )
     }
 
-    private func passes(_ limiter: RateLimiter, from client: String = "192.0.2.1", _ fields: String...) throws -> Bool {
+    private func passes(_ limiter: RateLimiter, from client: String = "192.0.2.1", _ headers: String...) throws -> Bool {
         let address = try #require(IPAddress(client))
         let client = RequestClient(address: address, port: 1)
-        let wait = Sample.withRequest(fields: fields) { parser, bytes in
-            limiter.wait(for: RequestView(parser, bytes, client: client), now: 1 << 50)
+        let wait = Sample.withRequest(headers: headers) { parser, bytes in
+            limiter.takeTokenOrDelay(for: RequestView(parser, bytes, client: client), now: 1 << 50)
         }
         return try #require(wait) == nil
     }
@@ -33,7 +33,7 @@ import Testing
         #expect(passed == [true, false])
     }
 
-    @Test func clients_are_told_apart_by_address() throws {
+    @Test func clients_are_keyed_by_address() throws {
         let limiter = self.limiter(.clientIP)
         let clients = [
             "192.0.2.1", "192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2", "2001:db8::1", "2001:db8::ffff:1",
@@ -44,7 +44,7 @@ import Testing
         #expect(passed == [true, false, false, true, true, false, true])
     }
 
-    @Test func a_request_without_the_field_goes_by_its_address() throws {
+    @Test func a_missing_header_falls_back_to_the_address() throws {
         let limiter = self.limiter(.header("x-user"))
         let passed = [
             try self.passes(limiter, "X-User: a"), try self.passes(limiter, from: "192.0.2.2", "x-user: a"),
@@ -54,7 +54,7 @@ import Testing
         #expect(passed == [true, false, true, true, false, true])
     }
 
-    @Test func a_text_tells_requests_apart_and_an_empty_one_is_not_counted() throws {
+    @Test func a_template_key_groups_requests_unless_empty() throws {
         let limiter = self.limiter(.template("${client_ip}${header:x-user}"))
         let passed = [
             try self.passes(limiter, "X-User: a"), try self.passes(limiter, "X-User: a"),
@@ -78,7 +78,7 @@ import Testing
         #expect(keys[0] == keys[1] && keys[0] == keys[2] && keys[0] != keys[3])
     }
 
-    @Test func limits_have_buckets_of_their_own_that_outlive_them() throws {
+    @Test func buckets_are_per_limit_and_outlive_the_limiter() throws {
         let passed = [
             try self.passes(self.limiter(.clientIP)), try self.passes(self.limiter(.clientIP, owner: "web 3")),
             try self.passes(self.limiter(.clientIP, hours: 2)), try self.passes(self.limiter(.clientIP)),

@@ -22,11 +22,11 @@ import Testing
 
     struct Outcome {
         /// The peak number of concurrent connections.
-        var most = 0
+        var peak = 0
         /// The mean number of concurrent connections.
         var mean = 0.0
         /// The fraction of connections rejected while the client was under the limit.
-        var unjust = 0.0
+        var falseRejectionRate = 0.0
     }
 
     /// A node and its outstanding reports.
@@ -40,7 +40,7 @@ import Testing
             let reports = self.counts.reports(atMost: 64)
             let gone = self.told.subtracting(reports.map(\.key))
             self.told.formUnion(reports.map(\.key))
-            return reports + gone.map { .init(key: $0, count: 0, asks: false) }
+            return reports + gone.map { .init(key: $0, count: 0, requestsCounts: false) }
         }
     }
 
@@ -55,7 +55,7 @@ import Testing
         }
         var outcome = Outcome()
         var open: [(end: Double, node: Int)] = []
-        var (time, came, unjust) = (0.0, 0, 0)
+        var (time, came, falseRejectionRate) = (0.0, 0, 0)
         while time < 300 {
             let next = time - log(unit()) / (Double(Self.limit) * run.load)
             // Process the reports and disconnects that precede this connection, in order.
@@ -67,7 +67,7 @@ import Testing
                 time = min(event, next)
                 guard event < next else { break }
                 if let end, open[end].end == event {
-                    nodes[open.remove(at: end).node].counts.leave(key)
+                    nodes[open.remove(at: end).node].counts.release(key)
                     continue
                 }
                 let reports = nodes[report].report()
@@ -78,15 +78,15 @@ import Testing
             }
             let node = random.below(run.nodes)
             came += 1
-            if nodes[node].counts.enter(key, limit: Self.limit) {
+            if nodes[node].counts.acquire(key, limit: Self.limit) {
                 open.append((time - log(unit()), node))
-                outcome.most = max(outcome.most, open.count)
+                outcome.peak = max(outcome.peak, open.count)
             } else if open.count < Self.limit {
-                unjust += 1
+                falseRejectionRate += 1
             }
         }
         outcome.mean /= time
-        outcome.unjust = Double(unjust) / Double(came)
+        outcome.falseRejectionRate = Double(falseRejectionRate) / Double(came)
         return outcome
     }
 
@@ -99,12 +99,12 @@ import Testing
     )
     func above(run: Run) {
         let outcome = self.outcome(of: run)
-        #expect(outcome.most <= (run.nodes == 1 ? Self.limit : Self.limit * 2))
+        #expect(outcome.peak <= (run.nodes == 1 ? Self.limit : Self.limit * 2))
         #expect(outcome.mean > 0.8 * Double(Self.limit) && outcome.mean < 1.2 * Double(Self.limit))
     }
 
     @Test("a client well below its limit is never rejected", arguments: [Run(nodes: 3, load: 0.3), Run(nodes: 10, load: 0.3)])
     func below(run: Run) {
-        #expect(self.outcome(of: run).unjust == 0)
+        #expect(self.outcome(of: run).falseRejectionRate == 0)
     }
 }

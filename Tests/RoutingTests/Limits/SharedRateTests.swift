@@ -37,7 +37,7 @@ import Testing
                 // Reports that are due before the request.
                 while let next = reports.indices.min(by: { reports[$0] < reports[$1] }), reports[next] < time {
                     let now = Self.nanoseconds(reports[next])
-                    for use in tables[next].takeUntold(atMost: 64, now: now) {
+                    for use in tables[next].takeUnreported(atMost: 64, now: now) {
                         for other in tables.indices where other != next && unit() > self.loss {
                             tables[other].charge(use.nanoseconds, key: use.key, now: now)
                         }

@@ -11,7 +11,7 @@ import Testing
         TokenBucket(RateLimit(requests: requests, period: period, burst: burst ?? requests, key: nil))
     }
 
-    @Test func a_full_bucket_serves_a_burst_and_then_as_many_as_come_back() {
+    @Test func a_bucket_serves_a_burst_and_then_the_refill_rate() {
         let bucket = self.bucket(10, burst: 3)
         var fullAt: UInt64 = 0
         func take(_ now: UInt64) -> UInt64? {
@@ -31,7 +31,7 @@ import Testing
         #expect((0..<4).map { _ in take(start * 10) } == [nil, nil, nil, 100_000_000])
     }
 
-    @Test func the_longest_and_the_shortest_times_do_no_harm() {
+    @Test func extreme_rates_do_not_overflow() {
         let slow = self.bucket(1, per: .seconds(86_400), burst: 1_000_000)
         guard case .taken(let fullAt) = slow.take(fullAt: 0, now: 1 << 60) else {
             Issue.record("a full bucket is empty")
@@ -53,7 +53,7 @@ import Testing
 
     /// Compares the bucket with a model that counts tokens.
     @Test(arguments: 0..<30)
-    func it_does_what_counted_tokens_do(seed: Int) {
+    func matches_a_token_counting_model(seed: Int) {
         var random = FastGenerator(seed: UInt64(seed))
         // Use whole-millisecond intervals so that the model is exact.
         let milliseconds = 1 + random.below(50)

@@ -15,7 +15,7 @@ import Testing
         return keys.map { key in
             switch withBytes(key, { index.find($0, budget) }) {
             case .none: "-"
-            case .unclear: "?"
+            case .overBudget: "?"
             case .value(.text(let text), _): String(decoding: text, as: UTF8.self)
             case .value(.template, let groups):
                 groups.map { String(decoding: Array(key.utf8)[$0], as: UTF8.self) }.joined(separator: "|")
@@ -23,14 +23,14 @@ import Testing
         }
     }
 
-    @Test func lines_are_as_haproxy_has_them() throws {
+    @Test func parses_the_haproxy_format() throws {
         let index = try self.index("\u{FEFF}# a comment\n\n  a\t one  two \r\nb 2\na 3\n #c 4\nA 5", .exact)
         #expect(self.found(index, "a", "b", "A", "#c", "c", "") == ["one  two", "2", "5", "-", "-", "-"])
         let any = try self.index("Ab 1\nAB 2", .exact, ignoresCase: true)
         #expect(self.found(any, "ab", "aB", "a") == ["1", "1", "-"])
     }
 
-    @Test func the_narrowest_host_counts() throws {
+    @Test func the_most_specific_host_wins() throws {
         let index = try self.index("*.example.com 1\nshop.Example.com 2\n.example.net 3\n*.a.example.com 4", .hosts)
         let hosts = ["shop.example.com", "a.example.com", "b.a.example.com", "SHOP.example.com.", "example.com"]
         #expect(hosts.map { self.found(index, $0)[0] } == ["2", "1", "4", "2", "-"])
@@ -38,7 +38,7 @@ import Testing
         #expect(self.found(index, ".", "") == ["-", "-"])
     }
 
-    @Test func the_smallest_network_counts() throws {
+    @Test func the_most_specific_network_wins() throws {
         let index = try self.index("10.0.0.0/8 a\n10.1.0.0/16 b\n10.1.2.3 c\n2001:db8::/32 d\n::/0 e", .networks)
         #expect(self.found(index, "10.9.9.9", "10.1.9.9", "10.1.2.3", "11.0.0.1") == ["a", "b", "c", "-"])
         #expect(self.found(index, "2001:db8::1", "2001:db9::1", "::ffff:10.1.0.0", "x") == ["d", "e", "b", "-"])
@@ -46,22 +46,22 @@ import Testing
         #expect(self.found(all, "1.2.3.4", "::1") == ["a", "-"])
     }
 
-    @Test func the_longest_beginning_counts() throws {
+    @Test func the_longest_prefix_wins() throws {
         let index = try self.index("/a 1\n/a/b 2\n/ 3", .prefix)
         #expect(self.found(index, "/a/b/c", "/a/", "/x", "x") == ["2", "1", "3", "-"])
     }
 
-    @Test func the_first_expression_that_is_found_counts() throws {
+    @Test func the_first_matching_regex_wins() throws {
         let index = try self.index("^/old/(.*)$ /new/${1}\n(?i)bot 1\n/ 2", .regex)
         #expect(self.found(index, "/old/a", "Googlebot", "/x", "x") == ["/old/a|a", "1", "2", "-"])
     }
 
-    @Test func a_budget_that_is_spent_decides_nothing() throws {
+    @Test func an_exhausted_budget_aborts_the_lookup() throws {
         let index = try self.index("(a+)+$ 1", .regex)
         let budget = MatchBudget()
-        budget.renew(used: 1 << 40)
+        budget.reset(used: 1 << 40)
         let finding = withBytes("a", { index.find($0, budget) })
-        if case .unclear = finding { return }
+        if case .overBudget = finding { return }
         Issue.record("\(finding)")
     }
 
@@ -73,12 +73,12 @@ import Testing
         ("a ${map:b}", .exact, #"1: "a" references the map b; only inline values may reference maps"#),
         ("a b\u{1}", .exact, #"1: "a" has a value with control characters; remove them"#),
     ])
-    func what_is_wrong_has_its_line(text: String, kind: ValueMap.Kind, told: String) {
+    func errors_include_the_line_number(text: String, kind: ValueMap.Kind, expected: String) {
         do {
             _ = try self.index(text, kind)
             Issue.record("taken")
         } catch {
-            #expect("\(error)".hasPrefix(told), "\(error)")
+            #expect("\(error)".hasPrefix(expected), "\(error)")
         }
     }
 

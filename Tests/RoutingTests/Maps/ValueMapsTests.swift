@@ -33,12 +33,12 @@ import Testing
         let compiled = try #require(CompiledTemplate(template, for: place))
         let text = Sample.withRequest(line: "GET \(path) HTTP/1.1") { parser, bytes in
             let client = RequestClient(address: IPAddress(client), port: 1)
-            return compiled.text(TemplateValues(request: RequestView(parser, bytes, client: client, maps: maps)))
+            return compiled.render(TemplateValues(request: RequestView(parser, bytes, client: client, maps: maps)))
         }
         return try #require(text)
     }
 
-    @Test func tables_are_searched_in_their_order_and_values_may_name_more() throws {
+    @Test func tables_are_searched_in_order_and_values_are_expanded() throws {
         let maps = try self.maps(
             """
               new:
@@ -58,7 +58,7 @@ import Testing
         #expect(try found("/", "198.51.100.1") == "none")
     }
 
-    @Test func what_the_operator_wrote_stays_and_what_clients_send_is_escaped() throws {
+    @Test func only_request_values_are_escaped() throws {
         let maps = try self.maps(
             #"""
               target:
@@ -80,20 +80,20 @@ import Testing
     }
 
     /// Routes, templates and limits look up the same key within one request.
-    @Test func expressions_are_searched_once_for_a_key() throws {
+    @Test func regex_lookups_are_cached_per_key() throws {
         let maps = try self.maps(#"      new: {key: "${path}", regex: {"^/user/([0-9]+)": "/u/${1}"}, default: none}"#)
         #expect(try self.text("${map:new}", by: maps, path: "/user/12") == "/u/12")
         // Exhaust the budget so that only a cached result can succeed.
-        maps.budget.renew(used: 1 << 40)
+        maps.budget.reset(used: 1 << 40)
         #expect(try self.text("${map:new}", by: maps, path: "/user/12") == "/u/12")
-        #expect(!maps.budget.leavesHeadUnclear)
+        #expect(!maps.budget.isHeadMatchAborted)
         #expect(try self.text("${map:new}", by: maps, path: "/user/13") == "none")
-        #expect(maps.budget.leavesHeadUnclear)
-        maps.budget.renew()
+        #expect(maps.budget.isHeadMatchAborted)
+        maps.budget.reset()
         #expect(try self.text("${map:new}", by: maps, path: "/user/13") == "/u/13")
     }
 
-    @Test func a_file_that_was_read_anew_counts_at_once() throws {
+    @Test func a_reloaded_file_takes_effect_immediately() throws {
         let directory = try TemporaryDirectory()
         func write(_ line: String) throws {
             let file = try #require(fopen(directory.file("map"), "w"))
@@ -126,7 +126,7 @@ import Testing
         }
         #expect(keys[0] == nil && keys[1] != nil && keys[2] != nil && keys[1] != keys[2])
         // A client that makes the lookup too expensive is still limited.
-        maps.budget.leavesHeadUnclear = true
+        maps.budget.isHeadMatchAborted = true
         let client = RequestClient(address: IPAddress("10.1.2.3"), port: 1)
         let found = Sample.withRequest { key.value(of: RequestView($0, $1, client: client, maps: maps)) }
         #expect(found == HashKeySource.clientKey(client.address))

@@ -13,19 +13,19 @@ import Testing
     private var after: IdentityHeaders {
         IdentityHeaders(
             self.before,
-            proving: HeaderNameSet(["X-User", "Authorization"]),
+            adding: HeaderNameSet(["X-User", "Authorization"]),
             IdentityHeaderLines([("X-User", Array("ann".utf8))])
         )
     }
 
-    private func value(_ name: String, _ proven: IdentityHeaders?) -> String? {
-        let fields = ["X-User: root", "x_user: root", "X-Roles: admin", "Authorization: Basic x", "X-Other: y"]
-        return Sample.withRequest(fields: fields) { parser, bytes in
-            RequestHeaderLookup(name).withFirst(in: RequestView(parser, bytes, proven: proven)) { text($0) }
+    private func value(_ name: String, _ identity: IdentityHeaders?) -> String? {
+        let headers = ["X-User: root", "x_user: root", "X-Roles: admin", "Authorization: Basic x", "X-Other: y"]
+        return Sample.withRequest(headers: headers) { parser, bytes in
+            RequestHeaderLookup(name).withFirst(in: RequestView(parser, bytes, identityHeaders: identity)) { text($0) }
         } ?? nil
     }
 
-    @Test func a_field_that_says_who_the_client_is_has_what_is_proven_and_nothing_else() {
+    @Test func identity_headers_hold_only_authenticated_values() {
         #expect(
             ["x-user", "X_User", "x-roles", "x-other"].map { self.value($0, self.before) } == [nil, nil, nil, "y"]
         )
@@ -35,12 +35,12 @@ import Testing
         #expect(self.value("x-user", nil) == "root")
     }
 
-    @Test func a_field_that_is_a_proof_itself_stays_until_the_proof_has_replaced_it() {
+    @Test func a_credential_header_stays_until_authentication_replaces_it() {
         #expect(self.value("authorization", self.before) == "Basic x")
         #expect(self.value("authorization", self.after) == nil)
     }
 
-    @Test func a_limit_waits_for_a_proof_only_where_its_key_needs_it() throws {
+    @Test func a_limit_waits_for_authentication_only_if_its_key_needs_it() throws {
         let office = ValueMap(
             name: "who",
             key: "${client_ip}",
@@ -56,9 +56,9 @@ import Testing
             let rate = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: key)
             let limit = RequestLimit.rate(RateLimiter(rate, owner: "web", table: TokenBucketTable(sets: 1)))
             let client = RequestClient(address: IPAddress(client))
-            let found = Sample.withRequest(fields: ["X-User: root"]) { parser, bytes in
-                let request = RequestView(parser, bytes, client: client, maps: maps, proven: self.before)
-                return limit.needs(Self.names, of: request)
+            let found = Sample.withRequest(headers: ["X-User: root"]) { parser, bytes in
+                let request = RequestView(parser, bytes, client: client, maps: maps, identityHeaders: self.before)
+                return limit.dependsOn(Self.names, of: request)
             }
             return try #require(found as Bool?)
         }

@@ -8,14 +8,14 @@ import Testing
 
 @Suite struct RequestValuesTests {
     private func cookie(_ name: String, _ lines: String...) -> String? {
-        let fields = lines.map { "Cookie: \($0)" }
-        return Sample.withRequest(fields: fields) { parser, bytes in
+        let headers = lines.map { "Cookie: \($0)" }
+        return Sample.withRequest(headers: headers) { parser, bytes in
             withBytes(name) { text(RequestValues.cookie($0, parser: parser, bytes: bytes)) }
         } ?? nil
     }
 
-    @Test func the_first_field_of_a_name_counts() {
-        let value = Sample.withRequest(fields: ["X-User: anna", "x-user: bert"]) { parser, bytes in
+    @Test func the_first_header_with_a_name_is_used() {
+        let value = Sample.withRequest(headers: ["X-User: anna", "x-user: bert"]) { parser, bytes in
             withBytes("x-user") { text(RequestValues.header($0, parser: parser, bytes: bytes)) }
         }
         #expect(value == "anna")
@@ -34,29 +34,29 @@ import Testing
         #expect(self.cookie("B", "b=1") == nil)
     }
 
-    @Test func white_space_around_the_equals_sign_is_no_part_of_a_cookie() {
+    @Test func whitespace_around_the_equals_sign_is_ignored() {
         #expect(self.cookie("b", "a=1; b =2") == "2")
         #expect(self.cookie("b", "b \t= \t\"2\" ;c=3") == "2")
         #expect(self.cookie("b", "b c=1; b =") == "")
     }
 
-    @Test func cookies_of_several_fields_are_one_list() {
+    @Test func multiple_cookie_headers_form_one_list() {
         #expect(self.cookie("b", "a=1", "b=2") == "2")
         #expect(self.cookie("a", "a=1", "a=2") == "1")
         #expect(self.cookie("a") == nil)
     }
 
-    @Test func quotes_around_a_cookie_are_no_part_of_it() {
+    @Test func quotes_around_a_cookie_are_stripped() {
         #expect(self.cookie("a", "a=\"1\"") == "1")
         #expect(self.cookie("a", "a=\"\"") == "")
         #expect(self.cookie("a", "a=\"") == "\"")
         #expect(self.cookie("a", "a=\"1") == "\"1")
     }
 
-    @Test func a_hash_key_may_be_a_text_of_several_values() throws {
+    @Test func a_hash_key_may_be_a_template() throws {
         let source = HashKeySource(.template("${host}${cookie:id}"))
-        func key(_ host: String, _ fields: String...) throws -> UInt64 {
-            try #require(Sample.withRequest(host: host, fields: fields) { source.key(RequestView($0, $1)) })
+        func key(_ host: String, _ headers: String...) throws -> UInt64 {
+            try #require(Sample.withRequest(host: host, headers: headers) { source.key(RequestView($0, $1)) })
         }
         let keys = [
             try key("a.example", "Cookie: id=1"), try key("b.example", "Cookie: id=1"),

@@ -14,14 +14,14 @@ struct PlainRequest {
     var writtenHost: String?
     var path = "/"
     var query: [(name: String, value: String?)] = []
-    var fields: [(name: String, value: String)] = []
+    var headers: [(name: String, value: String)] = []
     var cookies: [(name: String, value: String)] = []
 
     var text: String {
         let query = self.query.map { name, value in value.map { "\(name)=\($0)" } ?? name }.joined(separator: "&")
         var lines = ["\(self.method) \(self.path)\(self.query.isEmpty ? "" : "?\(query)") HTTP/1.1"]
         lines.append("Host: \(self.writtenHost ?? self.host)")
-        lines += self.fields.map { "\($0): \($1)" }
+        lines += self.headers.map { "\($0): \($1)" }
         if !self.cookies.isEmpty {
             lines.append("Cookie: " + self.cookies.map { "\($0)=\($1)" }.joined(separator: "; "))
         }
@@ -40,7 +40,7 @@ enum NaiveRouter {
         let isMethod = match.methods.isEmpty || match.methods.contains(request.method)
         return isHost && isMethod && self.matches(match.path, self.compared(request.path))
             && match.headers.allSatisfy { condition in
-                let values = request.fields.filter { $0.name.lowercased() == condition.name }.map(\.value)
+                let values = request.headers.filter { $0.name.lowercased() == condition.name }.map(\.value)
                 return values.isEmpty
                     ? self.matchesNothing(condition.value)
                     : values.contains { self.matches(condition.value, $0) }
@@ -98,8 +98,8 @@ enum NaiveRouter {
     private static func matchesNothing(_ condition: Route.Value) -> Bool { condition == .present(false) }
 
     private static func matches(pattern: String, _ value: String) -> Bool {
-        guard let expression = try? Regex(pattern) else { return false }
-        return value.wholeMatch(of: expression) != nil
+        guard let regex = try? Regex(pattern) else { return false }
+        return value.wholeMatch(of: regex) != nil
     }
 }
 
@@ -114,7 +114,7 @@ struct RouteGenerator {
     /// Hosts that no route names, but wildcards may cover.
     private static let unnamed = ["q.test", "q.x.a.test", "q.r.b.test", "nowhere"]
     private static let segments = ["a", "b", "c", "aa", "", "%20"]
-    private static let expressions = ["/a/.*", "/(a|b)(/c)?", "/[^/]+", ".*b", "/"]
+    private static let regexes = ["/a/.*", "/(a|b)(/c)?", "/[^/]+", ".*b", "/"]
     private static let values = ["1", "12", "2", "on"]
 
     mutating func routes(_ count: Int) -> [Route] {
@@ -145,7 +145,7 @@ struct RouteGenerator {
         switch self.random.below(5) {
         case 0, 1: return .exact(self.path())
         case 2, 3: return .prefix(normalizing: self.path())
-        default: return .regex(self.random.element(Self.expressions))
+        default: return .regex(self.random.element(Self.regexes))
         }
     }
 
@@ -182,7 +182,7 @@ struct RouteGenerator {
             request.query.append((self.random.element(["q", "qq", "Q", "p"]), value))
         }
         for _ in 0..<self.random.below(3) {
-            request.fields.append((self.random.element(["x-a", "X-B", "X-Ab"]), self.random.element(Self.values)))
+            request.headers.append((self.random.element(["x-a", "X-B", "X-Ab"]), self.random.element(Self.values)))
         }
         for _ in 0..<self.random.below(3) {
             request.cookies.append((self.random.element(["c", "C", "cc"]), self.random.element(Self.values)))

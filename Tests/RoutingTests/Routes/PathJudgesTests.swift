@@ -6,19 +6,19 @@ import Testing
 @testable import Routing
 
 @Suite struct PathDependenceTests {
-    private static let service = Route.AuthenticationMethod.service(.init(pool: 0, path: "/", copiedHeaders: []))
+    private static let service = Route.AuthenticationMethod.forwardAuth(.init(pool: 0, path: "/", copiedHeaders: []))
     private static let byPath = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: .path)
 
     /// A route to one pool, with a modification.
     private static func route(_ change: (inout Route) -> Void) -> Route {
-        var route = Route(ofAllTo: 0)
+        var route = Route(catchAllTo: 0)
         change(&route)
         return route
     }
 
     /// Routes a path with dot segments, which need resolving only if a decision depends on the path.
     private func target(_ routes: [Route], countsPaths: Bool = false) throws -> RouteTarget? {
-        let router = try Router(routes, countsPaths: countsPaths)
+        let router = try Router(routes, hasPathKeyedLimit: countsPaths)
         return Sample.withRequest(line: "GET /x/../a HTTP/1.1") { parser, bytes in
             router.target(for: RequestView(parser, bytes), body: .unusable)
         }
@@ -28,7 +28,7 @@ import Testing
         "routes that may depend on the path resolve dot segments",
         arguments: [
             Self.route { $0.authentication = Self.service },
-            Self.route { $0.authentication = .password(.init(users: ["a": "b"])) },
+            Self.route { $0.authentication = .basicAuth(.init(users: ["a": "b"])) },
             Self.route { $0.rateLimit = Self.byPath },
             Self.route { $0.clientLimit = ClientLimit(connections: 1, key: .template("${host}${path}")) },
             Self.route { $0.clientLimit = ClientLimit(connections: 1, key: .template("${map:a}")) },
@@ -36,10 +36,10 @@ import Testing
             Self.route { $0.rewrite.host = "${map:a}" },
         ]
     )
-    func judges(route: Route) throws {
-        #expect(try self.target([route]) == .unresolved)
+    func pathDependentRoutes(route: Route) throws {
+        #expect(try self.target([route]) == .hasDotSegments)
         // Also for the listener's other routes, since the path decides which one it is.
-        #expect(try self.target([Route(ofAllTo: 1), route]) == .unresolved)
+        #expect(try self.target([Route(catchAllTo: 1), route]) == .hasDotSegments)
     }
 
     @Test(
@@ -53,11 +53,11 @@ import Testing
     )
     func others(route: Route) throws {
         #expect(try self.target([route]) == .actions(0))
-        #expect(try self.target([Route(ofAllTo: 1)]) == .pool(1))
+        #expect(try self.target([Route(catchAllTo: 1)]) == .pool(1))
     }
 
     @Test("a listener limit keyed by path also resolves dot segments")
     func listener() throws {
-        #expect(try self.target([Route(ofAllTo: 1)], countsPaths: true) == .unresolved)
+        #expect(try self.target([Route(catchAllTo: 1)], countsPaths: true) == .hasDotSegments)
     }
 }

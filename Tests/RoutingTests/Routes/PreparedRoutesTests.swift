@@ -15,7 +15,7 @@ struct RouteSettingsCacheTests {
             pool: number
         )
         route.options = options
-        route.countedAs = "ingress \(number)"
+        route.limitScope = "ingress \(number)"
         change(&route)
         return route
     }
@@ -45,7 +45,7 @@ struct RouteSettingsCacheTests {
     func apart() throws {
         let changes: [(inout Route) -> Void] = [
             { $0.timeouts.response = .seconds(7) }, { $0.upgrades = [] },
-            { $0.requestHeaders.remove = ["x"] }, { $0.answers.intercepted = [500...599] },
+            { $0.requestHeaders.remove = ["x"] }, { $0.responseSettings.interceptedStatuses = [500...599] },
             { $0.target = .respond(.init()) },
         ]
         for change in changes {

@@ -6,8 +6,8 @@ import Testing
 @testable import Routing
 
 @Suite struct RouterPropertyTests {
-    @Test func the_first_route_that_matches_wins_trials() async throws {
-        try await tryInputs(120) { maker in
+    @Test func the_first_route_that_matches_wins_fuzz() async throws {
+        try await checkProperty(120) { maker in
             var generator = RouteGenerator(seed: maker.below(1 << 40))
             // With the longer lists some hosts have many routes and others few.
             let count = 1 + maker.below(maker.element([10, 30, 100]))
@@ -16,7 +16,7 @@ import Testing
     }
 
     @Test(arguments: 1_000..<1_008)
-    func hundreds_of_routes_are_found_as_one_by_one(seed: Int) throws {
+    func hundreds_of_routes_match_the_reference(seed: Int) throws {
         var generator = RouteGenerator(seed: seed)
         try self.compare(generator.routes(600), &generator, requests: 120)
     }

@@ -13,14 +13,14 @@ import Testing
         _ matches: [Match],
         line: String = "GET / HTTP/1.1",
         host: String = "example.com",
-        fields: [String] = []
+        headers: [String] = []
     ) throws -> Int? {
         let routes = matches.enumerated().map { Route(match: $0.element, pool: $0.offset) }
         // Put many non-matching routes first, so that the index is used.
         let others = (0..<20).map { Route(match: Match(path: .exact("/none/\($0)"), methods: ["NONE"]), pool: -1 - $0) }
         let walked = try Router(routes)
         let looked = try Router(others + routes)
-        let results = Sample.withRequest(line: line, host: host, fields: fields) {
+        let results = Sample.withRequest(line: line, host: host, headers: headers) {
             (
                 walked.target(for: RequestView($0, $1), body: .unusable),
                 looked.target(for: RequestView($0, $1), body: .unusable)
@@ -36,11 +36,11 @@ import Testing
         _ match: Match,
         line: String = "GET / HTTP/1.1",
         host: String = "a.test",
-        fields: [String] = []
+        headers: [String] = []
     )
         throws -> Bool
     {
-        try self.winner([match], line: line, host: host, fields: fields) == 0
+        try self.winner([match], line: line, host: host, headers: headers) == 0
     }
 
     @Test func a_route_without_conditions_takes_everything() throws {
@@ -54,7 +54,7 @@ import Testing
         #expect(try self.winner([Match(path: .exact("/x"))]) == nil)
     }
 
-    @Test func order_decides_not_precision() throws {
+    @Test func order_wins_over_specificity() throws {
         let broad = Match(hosts: [.wildcard(suffix: "test")], path: .prefix("/"))
         let narrow = Match(hosts: [.exact("a.test")], path: .exact("/v1"))
         #expect(try self.winner([broad, narrow], line: "GET /v1 HTTP/1.1", host: "a.test") == 0)
@@ -77,7 +77,7 @@ import Testing
         ("b.a.test", true), ("c.b.a.test", true), ("B.A.TEST:1", true), ("b.a.test.", true), ("a.test", false),
         ("ba.test", false), (".a.test", false), ("b.a.test.com", false),
     ])
-    func a_wildcard_stands_for_one_label_or_more(host: String, expected: Bool) throws {
+    func a_wildcard_matches_one_or_more_labels(host: String, expected: Bool) throws {
         #expect(try self.isMatch(Match(hosts: [.wildcard(suffix: "a.test")]), host: host) == expected)
     }
 
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test func wider_wildcards_still_count_where_narrower_ones_and_names_exist() throws {
+    @Test func wider_wildcards_apply_alongside_narrower_patterns() throws {
         let matches = [
             Match(hosts: [.exact("x.a.test")], methods: ["PUT"]),
             Match(hosts: [.wildcard(suffix: "a.test")], methods: ["POST"]),
@@ -108,7 +108,7 @@ import Testing
         #expect(try self.isMatch(Match(hosts: [.exact("10.0.0.1")]), host: "10.0.0.1:80"))
     }
 
-    @Test func the_authority_of_an_absolute_target_goes_before_host() throws {
+    @Test func an_absolute_target_overrides_host() throws {
         let match = Match(hosts: [.exact("a.test")])
         #expect(try self.isMatch(match, line: "GET http://A.test:80/x HTTP/1.1", host: "b.test"))
         #expect(try self.isMatch(match, line: "GET http://b.test/x HTTP/1.1", host: "a.test") == false)
@@ -120,7 +120,7 @@ import Testing
         ("http://a.test//v1", true), ("/v1;a=1", true), ("/;a/v1", true), ("/\\v1", true),
         ("/v1%0a", false),
     ])
-    func an_exact_path_is_compared_without_escapes_and_with_single_slashes(target: String, expected: Bool) throws {
+    func exact_paths_are_normalized(target: String, expected: Bool) throws {
         #expect(try self.isMatch(Match(path: .exact("/v1")), line: "GET \(target) HTTP/1.1") == expected)
     }
 
@@ -160,7 +160,7 @@ import Testing
     }
 
     @Test(arguments: [("/a1", true), ("/a12/b", false), ("/a", false), ("x/a1", false), ("/a1?z", true)])
-    func an_expression_must_match_the_whole_path(target: String, expected: Bool) throws {
+    func a_regex_must_match_the_whole_path(target: String, expected: Bool) throws {
         let line = target.hasPrefix("/") ? "GET \(target) HTTP/1.1" : "GET /\(target) HTTP/1.1"
         #expect(try self.isMatch(Match(path: .regex("/a[0-9]+")), line: line) == expected)
     }
@@ -181,9 +181,9 @@ import Testing
         (.regex("o(n|ff)"), ["X-A: off"], true), (.regex("o"), ["X-A: on"], false), (.present(true), ["X-A:"], true),
         (.present(true), ["X-B: 1"], false), (.present(false), ["X-A:"], false), (.present(false), ["X-AB: 1"], true),
     ])
-    func headers_have_conditions(value: Route.Value, fields: [String], expected: Bool) throws {
+    func headers_have_conditions(value: Route.Value, headers: [String], expected: Bool) throws {
         let match = Match(headers: [Route.NamedValue(name: "x-a", value: value)])
-        #expect(try self.isMatch(match, fields: fields) == expected)
+        #expect(try self.isMatch(match, headers: headers) == expected)
     }
 
     @Test(arguments: [
@@ -194,7 +194,7 @@ import Testing
     ])
     func cookies_have_conditions(value: Route.Value, cookie: String, expected: Bool) throws {
         let match = Match(cookies: [Route.NamedValue(name: "b", value: value)])
-        #expect(try self.isMatch(match, fields: ["Cookie: \(cookie)"]) == expected)
+        #expect(try self.isMatch(match, headers: ["Cookie: \(cookie)"]) == expected)
     }
 
     @Test(arguments: [
@@ -238,36 +238,36 @@ import Testing
             query: [Route.NamedValue(name: "q", value: .exact("1"))]
         )
         let line = "GET /v1?q=1 HTTP/1.1"
-        let fields = ["X-A: 1", "X-B: x", "Cookie: c=1"]
-        #expect(try self.isMatch(match, line: line, fields: fields))
-        #expect(try self.isMatch(match, line: "PUT /v1?q=1 HTTP/1.1", fields: fields) == false)
-        #expect(try self.isMatch(match, line: "GET /v1?q=2 HTTP/1.1", fields: fields) == false)
-        #expect(try self.isMatch(match, line: "GET /v2?q=1 HTTP/1.1", fields: fields) == false)
-        #expect(try self.isMatch(match, line: line, host: "b.test", fields: fields) == false)
-        for index in fields.indices {
-            var fewer = fields
+        let headers = ["X-A: 1", "X-B: x", "Cookie: c=1"]
+        #expect(try self.isMatch(match, line: line, headers: headers))
+        #expect(try self.isMatch(match, line: "PUT /v1?q=1 HTTP/1.1", headers: headers) == false)
+        #expect(try self.isMatch(match, line: "GET /v1?q=2 HTTP/1.1", headers: headers) == false)
+        #expect(try self.isMatch(match, line: "GET /v2?q=1 HTTP/1.1", headers: headers) == false)
+        #expect(try self.isMatch(match, line: line, host: "b.test", headers: headers) == false)
+        for index in headers.indices {
+            var fewer = headers
             fewer.remove(at: index)
-            #expect(try self.isMatch(match, line: line, fields: fewer) == false)
+            #expect(try self.isMatch(match, line: line, headers: fewer) == false)
         }
     }
 
     /// The raw routing result, for requests that cannot be routed.
-    private func target(_ route: Route, line: String, fields: [String] = []) throws -> RouteTarget? {
+    private func target(_ route: Route, line: String, headers: [String] = []) throws -> RouteTarget? {
         let router = try Router([route, Route(match: Match(), pool: 1)])
-        return Sample.withRequest(line: line, fields: fields) {
+        return Sample.withRequest(line: line, headers: headers) {
             router.target(for: RequestView($0, $1), body: .unusable)
         }
     }
 
     @Test(
         arguments: [
-            ("/x/../a", RouteTarget.unresolved), ("/..", .unresolved), ("/./a", .unresolved), ("/a/.", .unresolved),
-            ("/x/%2E%2e/a", .unresolved), ("/x/%2e", .unresolved), ("http://a/../a", .unresolved),
-            ("/x%2F..%2fa", .unclear), ("/b;x%2f..%2Fa", .unclear), ("/x;%2Fadmin", .unclear),
-            ("/x;a%5cb/c", .unclear), ("/%u0061", .unclear), ("/x/..;v=1/a", .unclear), ("/x\\..\\a", .unclear),
+            ("/x/../a", RouteTarget.hasDotSegments), ("/..", .hasDotSegments), ("/./a", .hasDotSegments), ("/a/.", .hasDotSegments),
+            ("/x/%2E%2e/a", .hasDotSegments), ("/x/%2e", .hasDotSegments), ("http://a/../a", .hasDotSegments),
+            ("/x%2F..%2fa", .ambiguous), ("/b;x%2f..%2Fa", .ambiguous), ("/x;%2Fadmin", .ambiguous),
+            ("/x;a%5cb/c", .ambiguous), ("/%u0061", .ambiguous), ("/x/..;v=1/a", .ambiguous), ("/x\\..\\a", .ambiguous),
         ]
     )
-    func a_path_with_dot_segments_has_no_route_where_paths_matter(path: String, expected: RouteTarget) throws {
+    func dot_segments_block_routing_when_paths_matter(path: String, expected: RouteTarget) throws {
         let line = "GET \(path)?q=/ HTTP/1.1"
         #expect(try self.target(Route(match: Match(path: .prefix("/a")), pool: 0), line: line) == expected)
         #expect(try self.target(Route(match: Match(methods: ["PUT"]), pool: 0), line: line) == .pool(1))
@@ -279,19 +279,19 @@ import Testing
         #expect(try self.target(route, line: "GET \(path) HTTP/1.1") == .pool(1))
     }
 
-    @Test func a_head_that_an_expression_cannot_tell_has_no_route() throws {
+    @Test func an_aborted_regex_makes_routing_ambiguous() throws {
         let costly = "(?:a|aa)+b|a*bc"
         let value = String(repeating: "a", count: 40) + "bc"
         let header = Match(headers: [Route.NamedValue(name: "x-a", value: .regex(costly))])
         #expect(
-            try self.target(Route(match: header, pool: 0), line: "GET / HTTP/1.1", fields: ["X-A: \(value)"])
-                == .unclear
+            try self.target(Route(match: header, pool: 0), line: "GET / HTTP/1.1", headers: ["X-A: \(value)"])
+                == .ambiguous
         )
         let path = Match(path: .regex("/" + costly))
-        #expect(try self.target(Route(match: path, pool: 0), line: "GET /\(value) HTTP/1.1") == .unclear)
+        #expect(try self.target(Route(match: path, pool: 0), line: "GET /\(value) HTTP/1.1") == .ambiguous)
     }
 
-    @Test func an_expression_that_cannot_be_used_is_an_error() {
+    @Test func an_invalid_regex_is_an_error() {
         let route = Route(match: Match(path: .regex("(")), pool: 0)
         #expect(throws: RegularExpression.Failure.self) { try Router([route]) }
     }

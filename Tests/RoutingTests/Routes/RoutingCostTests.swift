@@ -14,12 +14,12 @@ import Testing
     private func target(
         _ match: (String) -> Route.Match,
         line: String = "POST / HTTP/1.1",
-        fields: [String] = [],
+        headers: [String] = [],
         body: String? = nil,
         budget: MatchBudget = MatchBudget()
     ) throws -> RouteTarget {
         let router = try Router((0..<Self.count).map { Route(match: match("t\($0)"), pool: $0) })
-        let target = Sample.withRequest(line: line, fields: fields) { parser, raw in
+        let target = Sample.withRequest(line: line, headers: headers) { parser, raw in
             guard let body else { return router.target(for: RequestView(parser, raw), body: .unusable, budget: budget) }
             return withBytes(body) {
                 router.target(for: RequestView(parser, raw), body: .whole($0), budget: budget)
@@ -34,7 +34,7 @@ import Testing
     @Test func a_document_is_read_once() throws {
         let members = self.padding.map { "\"\($0)\":1" }.joined(separator: ",")
         let target = try self.target(
-            { Route.Match(body: Route.Body(place: .json(pointer: ["tenant"]), test: .text($0), limit: 1 << 16)) },
+            { Route.Match(body: Route.Body(selector: .json(pointer: ["tenant"]), test: .text($0), limit: 1 << 16)) },
             body: "{\(members),\"tenant\":\"t999\"}"
         )
         #expect(target == self.last)
@@ -42,8 +42,8 @@ import Testing
 
     @Test func a_form_is_read_once() throws {
         let target = try self.target(
-            { Route.Match(body: Route.Body(place: .form(name: "tenant"), test: .text($0), limit: 1 << 16)) },
-            fields: ["Content-Type: application/x-www-form-urlencoded"],
+            { Route.Match(body: Route.Body(selector: .form(name: "tenant"), test: .text($0), limit: 1 << 16)) },
+            headers: ["Content-Type: application/x-www-form-urlencoded"],
             body: self.padding.map { "\($0)=1&" }.joined() + "tenant=t999"
         )
         #expect(target == self.last)
@@ -52,7 +52,7 @@ import Testing
     @Test func cookies_are_read_once() throws {
         let target = try self.target(
             { Route.Match(cookies: [Route.NamedValue(name: "tenant", value: .exact($0))]) },
-            fields: ["Cookie: " + self.padding.map { "\($0)=1; " }.joined() + "tenant=t999"]
+            headers: ["Cookie: " + self.padding.map { "\($0)=1; " }.joined() + "tenant=t999"]
         )
         #expect(target == self.last)
     }
@@ -65,14 +65,14 @@ import Testing
         #expect(target == self.last)
     }
 
-    @Test func a_head_that_costs_too_much_leads_nowhere() throws {
+    @Test func an_exhausted_budget_yields_no_route() throws {
         let budget = MatchBudget()
-        budget.renew(used: MatchBudget.timeMax + 1)
+        budget.reset(used: MatchBudget.timeMax + 1)
         let target = try self.target(
             { Route.Match(cookies: [Route.NamedValue(name: "tenant", value: .exact($0))]) },
-            fields: ["Cookie: tenant=t1"],
+            headers: ["Cookie: tenant=t1"],
             budget: budget
         )
-        #expect(target == .unclear)
+        #expect(target == .ambiguous)
     }
 }

@@ -13,7 +13,7 @@ struct SchemeRedirectTests {
         let none = (0..<others).map { Route(match: Route.Match(path: .exact("/none/\($0)")), pool: 9) }
         let router = try Router(none + [route, Route(match: Route.Match(), pool: 1)])
         return [false, true].map { isSecure in
-            Sample.withRequest(line: "GET / HTTP/1.1", host: "a", fields: []) {
+            Sample.withRequest(line: "GET / HTTP/1.1", host: "a", headers: []) {
                 router.target(for: RequestView($0, $1, client: RequestClient(isSecure: isSecure)), body: .unusable)
             }
         }

@@ -18,7 +18,7 @@ import Testing
             StreamRoute(names: [.wildcard(suffix: "b.example"), .exact("a.example")], pool: 2),
             StreamRoute(protocols: ["postgresql"], pool: 3), StreamRoute(pool: 4),
         ])
-        #expect(router.looksAtHello)
+        #expect(router.inspectsClientHello)
         #expect(self.pool(router, "a.example", "http/1.1", "h2") == 1)
         #expect(self.pool(router, "a.example", "http/1.1") == 2)
         #expect(self.pool(router, "x.y.b.example") == 2)
@@ -29,18 +29,18 @@ import Testing
         #expect(router.pool(for: nil) == 4)
     }
 
-    @Test func without_a_route_for_the_rest_there_may_be_none() {
+    @Test func without_a_catch_all_nothing_may_match() {
         let router = TCPRouter([StreamRoute(names: [.exact("a.example")], pool: 0)])
         #expect(self.pool(router, "a.example") == 0)
         #expect(self.pool(router, "b.example") == nil && router.pool(for: nil) == nil)
     }
 
-    @Test func nobody_waits_for_a_word_that_no_route_goes_by() {
-        #expect(!TCPRouter([StreamRoute(pool: 7)]).looksAtHello)
+    @Test func no_hello_is_awaited_unless_a_route_needs_it() {
+        #expect(!TCPRouter([StreamRoute(pool: 7)]).inspectsClientHello)
         #expect(TCPRouter([StreamRoute(pool: 7)]).pool(for: nil) == 7)
     }
 
-    @Test func clients_go_by_their_address() throws {
+    @Test func routes_match_client_addresses() throws {
         let office = Route.Client(ranges: [.network(bytes: [10, 0, 0, 0], prefix: 8)])
         let others = Route.Client(ranges: office.ranges, isNegated: true)
         let router = TCPRouter([
@@ -54,12 +54,12 @@ import Testing
         // Only clients whose route depends on the ClientHello must send one.
         #expect(!router.needsHello(of: inside) && router.needsHello(of: outside))
         let byClient = TCPRouter([StreamRoute(client: office, pool: 1), StreamRoute(pool: 2)])
-        #expect(!byClient.looksAtHello && !byClient.needsHello(of: outside))
+        #expect(!byClient.inspectsClientHello && !byClient.needsHello(of: outside))
     }
 
     @Test func clients_without_tls_may_have_a_route_of_their_own() {
         let router = TCPRouter([StreamRoute(isSecure: true, pool: 1), StreamRoute(pool: 2)])
-        #expect(router.looksAtHello)
+        #expect(router.inspectsClientHello)
         #expect(self.pool(router, nil) == 1 && self.pool(router, "a.example") == 1 && router.pool(for: nil) == 2)
         #expect(TCPRouter([StreamRoute(isSecure: false, pool: 1)]).pool(for: ClientHello(serverName: nil)) == nil)
     }
@@ -72,7 +72,7 @@ import Testing
     }
 
     @Test(arguments: 0..<40)
-    func tables_find_what_a_search_finds(seed: Int) {
+    func the_index_matches_a_linear_search(seed: Int) {
         var random = FastGenerator(seed: UInt64(seed))
         let names = ["a", "b", "a.b", "b.b", "x.a.b", "a.x.b", "c.a.x.b", "x"]
         let patterns = names.map { Route.Host.exact($0) } + ["b", "a.b", "x.b", "a.x.b"].map { .wildcard(suffix: $0) }

@@ -13,38 +13,38 @@ import Testing
     private static func written(
         _ value: [UInt8],
         _ kind: EscapingContext.Kind,
-        _ place: EscapingContext,
-        behind start: String
+        _ context: EscapingContext,
+        after start: String
     ) -> [UInt8] {
         var output = Array(start.utf8)
-        place.write(value, kind, to: &output)
+        context.write(value, kind, to: &output)
         return Array(output.dropFirst(start.utf8.count))
     }
 
-    @Test func no_value_leaves_its_place() async throws {
-        try await tryInputs(3_000) { maker in
-            let value = maker.mutated(
-                Array(maker.text(of: Self.pieces, below: 8).utf8),
+    @Test func no_value_escapes_its_context() async throws {
+        try await checkProperty(3_000) { generator in
+            let value = generator.mutated(
+                Array(generator.text(of: Self.pieces, below: 8).utf8),
                 changes: 1,
                 pieces: Self.pieces
             )
-            let field = Self.written(value, .text, .field, behind: "x")
-            try #require(field.count == value.count && field.allSatisfy { $0 >= 0x20 && $0 != 0x7F })
-            let cookie = Self.written(value, .text, .cookie, behind: "a=")
+            let header = Self.written(value, .text, .header, after: "x")
+            try #require(header.count == value.count && header.allSatisfy { $0 >= 0x20 && $0 != 0x7F })
+            let cookie = Self.written(value, .text, .cookie, after: "a=")
             try #require(cookie.allSatisfy { $0 >= 0x20 && $0 != 0x7F && $0 != UInt8(ascii: ";") })
-            let markup = Self.written(value, .text, .markup, behind: "<p>")
+            let markup = Self.written(value, .text, .markup, after: "<p>")
             try #require(!markup.contains { "<>\"'".utf8.contains($0) })
-            let json = Self.written(value, .text, .json, behind: "{\"a\":\"")
+            let json = Self.written(value, .text, .json, after: "{\"a\":\"")
             let members = FlatJSONParser.members(of: Array("{\"a\":\"".utf8) + json + Array("\"}".utf8))
             try #require(members == ["a": .string(String(decoding: value, as: UTF8.self))])
             try #require(!json.contains(UInt8(ascii: "<")), "a script's end")
-            for place in [EscapingContext.uri, .path] {
+            for context in [EscapingContext.uri, .path] {
                 for kind in [EscapingContext.Kind.text, .path, .query] {
-                    let uri = Self.written(value, kind, place, behind: "/a")
+                    let uri = Self.written(value, kind, context, after: "/a")
                     try #require(uri.allSatisfy { (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "\\") })
                 }
                 // A second leading slash would turn the rest into a host.
-                let first = Self.written(value, .path, place, behind: "/")
+                let first = Self.written(value, .path, context, after: "/")
                 try #require(first.first != UInt8(ascii: "/"), "\(String(decoding: value, as: UTF8.self))")
             }
         }

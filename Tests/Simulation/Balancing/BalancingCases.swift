@@ -74,7 +74,7 @@ extension BalancingScenario {
     ]
 
     /// Cases that measure the three seconds after an event, over many runs.
-    static let happenings = [
+    static let incidents = [
         make("a backend joins, 10 nodes") { $0.wait(for: .join, load: 0.9) },
         make("a backend joins, 50 nodes, load 0.5") {
             $0.nodes = 50
@@ -115,8 +115,8 @@ extension BalancingScenario {
         (warmUp, requests) = (1, 4_000)
     }
 
-    private mutating func wait(for happening: Incident, load: Double) {
-        (self.happening, self.load) = (happening, load)
+    private mutating func wait(for incident: Incident, load: Double) {
+        (self.incident, self.load) = (incident, load)
         happensAt = warmUp
         requests = Int(3 * load * capacity)
         runs = 20

@@ -48,7 +48,7 @@ struct BalancingScenario: Sendable {
     var loss = 0.0
     var gossipInterval = 0.1
     var refreshInterval = 0.005
-    var happening = Incident.nothing
+    var incident = Incident.nothing
     /// The time of the event.
     var happensAt = 5.0
     /// When the others learn of a node's death.

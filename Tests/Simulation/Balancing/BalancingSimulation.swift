@@ -65,7 +65,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     }
 
     private mutating func start() {
-        if case .join = scenario.happening { weights[weights.count - 1] = 0 }
+        if case .join = scenario.incident { weights[weights.count - 1] = 0 }
         for node in policies.indices {
             policies[node].setWeights(weights, at: 0)
             policies[node].setMembers(Array(policies.indices), at: 0)
@@ -74,7 +74,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         }
         events.add(.arrival, at: upcoming.time)
         events.add(.sample, at: scenario.warmUp)
-        events.add(.happening, at: scenario.happensAt)
+        events.add(.incident, at: scenario.happensAt)
     }
 
     /// Processes the next event.
@@ -95,10 +95,10 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         case .sample:
             outcome.sample(counts: backends.map(\.count), weights: weights)
             events.add(.sample, at: now + max(0.001, scenario.meanService / 4))
-        case .happening: happen(at: now)
-        case .happeningKnown:
-            for node in policies.indices where isAlive[node] { tellMembers(node, at: now) }
-        case .happeningOver: traffic.factor = 1
+        case .incident: happen(at: now)
+        case .incidentDetected:
+            for node in policies.indices where isAlive[node] { updateMembers(node, at: now) }
+        case .incidentEnded: traffic.factor = 1
         }
         return true
     }
@@ -119,12 +119,12 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     }
 
     private mutating func store(_ flight: InFlightRequest) -> UInt32 {
-        guard let place = free.popLast() else {
+        guard let slot = free.popLast() else {
             flights.append(flight)
             return UInt32(flights.count - 1)
         }
-        flights[Int(place)] = flight
-        return place
+        flights[Int(slot)] = flight
+        return slot
     }
 
     private mutating func serve(_ backend: Int, _ detail: UInt32, at now: Double) {
@@ -143,10 +143,10 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         guard isAlive[node] else { return }
         events.add(.publish, at: now + scenario.gossipInterval, subject: node)
         let load = policies[node].publish(at: now)
-        let place = sent[node] % Self.packetsKept
+        let slot = sent[node] % Self.packetsKept
         sent[node] += 1
-        if packets[node].count < Self.packetsKept { packets[node].append(load) } else { packets[node][place] = load }
-        let packet = UInt32(node * Self.packetsKept + place)
+        if packets[node].count < Self.packetsKept { packets[node].append(load) } else { packets[node][slot] = load }
+        let packet = UInt32(node * Self.packetsKept + slot)
         for receiver in policies.indices where receiver != node && isAlive[receiver] {
             let isLost = random.unit() < scenario.loss
             let delay = random.exponential(mean: Self.delayMean)
@@ -155,31 +155,31 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     }
 
     private mutating func deliver(_ packet: UInt32, to node: Int, at now: Double) {
-        let (sender, place) = Int(packet).quotientAndRemainder(dividingBy: Self.packetsKept)
+        let (sender, slot) = Int(packet).quotientAndRemainder(dividingBy: Self.packetsKept)
         guard isAlive[node] else { return }
-        policies[node].receive(packets[sender][place], from: sender, at: now)
+        policies[node].receive(packets[sender][slot], from: sender, at: now)
     }
 
     private mutating func happen(at now: Double) {
-        switch scenario.happening {
+        switch scenario.incident {
         case .nothing: break
         case .join:
             weights = scenario.weights
             for node in policies.indices { policies[node].setWeights(weights, at: now) }
         case .death:
-            traffic.turnAway(from: 0, shares: scenario.nodeShares)
+            traffic.redirect(from: 0, shares: scenario.nodeShares)
             guard policies.count > 1 else { break }
             isAlive[0] = false
             // The next request, which is chosen already and has not arrived yet.
             if upcoming.node == 0 { upcoming.node = 1 }
-            events.add(.happeningKnown, at: now + scenario.deathIsKnownAfter)
+            events.add(.incidentDetected, at: now + scenario.deathIsKnownAfter)
         case .burst(let factor, let duration):
             traffic.factor = factor
-            events.add(.happeningOver, at: now + duration)
+            events.add(.incidentEnded, at: now + duration)
         }
     }
 
-    private mutating func tellMembers(_ node: Int, at now: Double) {
+    private mutating func updateMembers(_ node: Int, at now: Double) {
         policies[node].setMembers(policies.indices.filter { isAlive[$0] }, at: now)
     }
 }

@@ -28,7 +28,7 @@ struct ComparisonTable {
             let outcome = policy.run(scenario)
             row.ratios[policy] = outcome.p99 / central.p99
             row.spreads[policy] = outcome.spread
-            if case .join = scenario.happening { row.peaks[policy] = outcome.meanPeak / central.meanPeak }
+            if case .join = scenario.incident { row.peaks[policy] = outcome.meanPeak / central.meanPeak }
         }
         rows.append(row)
     }

@@ -22,15 +22,15 @@ enum EvaluatedPolicy: CaseIterable {
         switch self {
         case .central:
             return BalancingSimulation.run(scenario, members: 1) { _ in
-                SummedLeastConnections(weights: weights, hearsOthers: false)
+                SummedLeastConnections(weights: weights, usesPeerReports: false)
             }
         case .local:
             return BalancingSimulation.run(scenario, members: nodes) { _ in
-                SummedLeastConnections(weights: weights, hearsOthers: false)
+                SummedLeastConnections(weights: weights, usesPeerReports: false)
             }
         case .sum:
             return BalancingSimulation.run(scenario, members: nodes) { _ in
-                SummedLeastConnections(weights: weights, hearsOthers: true)
+                SummedLeastConnections(weights: weights, usesPeerReports: true)
             }
         case .bestOfTwo:
             return BalancingSimulation.run(scenario, members: nodes) { _ in GossipBestOfTwo(weights: weights) }

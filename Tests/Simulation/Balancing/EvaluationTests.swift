@@ -42,7 +42,7 @@ struct EvaluationTests {
 
     @Test("a new, idle backend does not cause herding")
     func join() throws {
-        var scenario = try #require(BalancingScenario.happenings.first)
+        var scenario = try #require(BalancingScenario.incidents.first)
         (scenario.runs, scenario.workers, scenario.requests) = (2, 1, 1500)
         let rush = EvaluatedPolicy.sum.run(scenario)
         let filling = EvaluatedPolicy.waterFilled.run(scenario)
@@ -52,7 +52,7 @@ struct EvaluationTests {
 
     @Test("a dead node's counts vanish and its clients are served")
     func death() throws {
-        var scenario = try #require(BalancingScenario.happenings.first { $0.name == "a node of 3 dies" })
+        var scenario = try #require(BalancingScenario.incidents.first { $0.name == "a node of 3 dies" })
         (scenario.runs, scenario.workers, scenario.requests) = (1, 1, 2500)
         let central = EvaluatedPolicy.central.run(scenario)
         let outcome = EvaluatedPolicy.waterFilled.run(scenario)
@@ -69,7 +69,7 @@ struct EvaluationTests {
             print(ComparisonTable.line(table.rows[table.rows.count - 1]))
         }
         print(table.summary)
-        for scenario in BalancingScenario.happenings {
+        for scenario in BalancingScenario.incidents {
             table.add(scenario)
             print(ComparisonTable.line(table.rows[table.rows.count - 1]))
         }

@@ -18,7 +18,7 @@ struct SimulatedBackend {
     private var waiting: [(request: UInt32, work: Double)] = []
     private var head = 0
     // Processor sharing: the cumulative service per request, and the value at which each request completes.
-    private var given = 0.0
+    private var attainedService = 0.0
     private var updated = 0.0
     private var sharing: [(request: UInt32, endsAt: Double)] = []
     private var version: UInt32 = 0
@@ -40,7 +40,7 @@ struct SimulatedBackend {
         case .processorSharing:
             advance(to: now)
             count += 1
-            sharing.append((request, given + work))
+            sharing.append((request, attainedService + work))
             return plan(at: now)
         }
     }
@@ -77,14 +77,14 @@ struct SimulatedBackend {
     }
 
     private mutating func advance(to now: Double) {
-        given += (now - updated) * rate
+        attainedService += (now - updated) * rate
         updated = now
     }
 
     private mutating func plan(at now: Double) -> Completion? {
         version &+= 1
         guard let first = first() else { return nil }
-        return Completion(time: now + max(0, sharing[first].endsAt - given) / rate, detail: version)
+        return Completion(time: now + max(0, sharing[first].endsAt - attainedService) / rate, detail: version)
     }
 
     private func first() -> Int? {

@@ -1,7 +1,7 @@
 /// A min-heap of events ordered by virtual time.
 struct BalancingEventQueue {
     enum Kind: UInt8 {
-        case arrival, service, publish, packet, refresh, sample, happening, happeningKnown, happeningOver
+        case arrival, service, publish, packet, refresh, sample, incident, incidentDetected, incidentEnded
     }
 
     struct Event {

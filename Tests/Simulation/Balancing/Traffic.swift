@@ -45,7 +45,7 @@ struct SimulatedTraffic {
     }
 
     /// Sends the requests of one node to the others from now on, each by its share.
-    mutating func turnAway(from node: Int, shares: [Double]) {
+    mutating func redirect(from node: Int, shares: [Double]) {
         let rest = 1 - shares[node]
         cumulative = Self.sums(shares.indices.map { $0 == node ? 0 : shares[$0] / rest })
     }

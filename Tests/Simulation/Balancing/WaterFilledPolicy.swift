@@ -43,8 +43,8 @@ struct WaterFilledPolicy: DispatchPolicy {
         coordinator.refresh(now: .seconds(now))
     }
 
-    mutating func setMembers(_ living: [Int], at now: Double) {
-        coordinator.setMembers(living.map { WaterFilling.Member(name: Self.name($0)) })
+    mutating func setMembers(_ live: [Int], at now: Double) {
+        coordinator.setMembers(live.map { WaterFilling.Member(name: Self.name($0)) })
     }
 
     mutating func setWeights(_ weights: [Int], at now: Double) {

@@ -9,21 +9,21 @@ struct ClusterSimulationTests {
     @Test("random scenarios converge in time and violate no invariant")
     func generated() async {
         let seeds = SeedRunner.seeds(usually: 1_000)
-        let (figures, failures) = await SeedRunner.run(seeds) { ScenarioGenerator.scenario(seed: $0) }
+        let (statistics, failures) = await SeedRunner.run(seeds) { ScenarioGenerator.scenario(seed: $0) }
         for failure in failures { Issue.record("\(failure)") }
-        print("figure: simulated clusters:", figures.summary)
+        print("figure: simulated clusters:", statistics.summary)
         guard SeedRunner.replayed == nil, failures.isEmpty else { return }
-        #expect(SimulationStatistics.milliseconds(figures.decisionsAtAll, quantile: 0.99) <= 300)
-        #expect(SimulationStatistics.milliseconds(figures.crashes, quantile: 1) <= 5_000)
+        #expect(SimulationStatistics.milliseconds(statistics.overridesAtAll, quantile: 0.99) <= 300)
+        #expect(SimulationStatistics.milliseconds(statistics.crashes, quantile: 1) <= 5_000)
     }
 
     @Test("hard cases", arguments: NamedScenario.all)
     func named(scenario: NamedScenario) async {
-        let (figures, failures) = await SeedRunner.run(SeedRunner.seeds(scenario.seeds)) {
+        let (statistics, failures) = await SeedRunner.run(SeedRunner.seeds(scenario.seeds)) {
             scenario.scenario(seed: $0)
         }
         for failure in failures { Issue.record("\(failure)") }
-        print("figure: \(scenario.name):", figures.summary)
+        print("figure: \(scenario.name):", statistics.summary)
     }
 
     @Test("the same seed gives the same run")
@@ -31,7 +31,7 @@ struct ClusterSimulationTests {
         for seed: UInt64 in [3, 4, 5] {
             let first = ClusterSimulation(ScenarioGenerator.scenario(seed: seed)).run()
             let second = ClusterSimulation(ScenarioGenerator.scenario(seed: seed)).run()
-            #expect(first.figures == second.figures)
+            #expect(first.statistics == second.statistics)
         }
     }
 }

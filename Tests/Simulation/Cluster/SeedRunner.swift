@@ -27,7 +27,7 @@ enum SeedRunner {
 
     private struct Results: Sendable {
         var next = 0
-        var figures = SimulationStatistics()
+        var statistics = SimulationStatistics()
         var failures: [String] = []
     }
 
@@ -44,7 +44,7 @@ enum SeedRunner {
                         let outcome = ClusterSimulation(scenario(seed)).run()
                         let failure = outcome.violation.map { explain($0, scenario(seed)) }
                         results.withLock {
-                            $0.figures.merge(outcome.figures)
+                            $0.statistics.merge(outcome.statistics)
                             if let failure { $0.failures.append(failure) }
                         }
                     }
@@ -52,7 +52,7 @@ enum SeedRunner {
                 continuation.resume()
             }
         }
-        return results.withLock { ($0.figures, $0.failures) }
+        return results.withLock { ($0.statistics, $0.failures) }
     }
 
     private static func next(of seeds: [UInt64], _ results: inout Results) -> UInt64? {

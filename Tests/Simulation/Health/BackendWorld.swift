@@ -30,7 +30,7 @@ struct BackendGroundTruth: Sendable {
         var hosts: Set<Int>?
         /// The affected backends; nil for all.
         var places: Set<BackendID>?
-        var answer = Response.bad
+        var response = Response.bad
         /// Whether requests are affected too.
         ///
         /// A wrong `health_check` port affects only checks.
@@ -38,7 +38,7 @@ struct BackendGroundTruth: Sendable {
         /// The share of checks and requests that it affects.
         var share = 1.0
 
-        func concerns(_ host: Int, _ place: BackendID) -> Bool {
+        func affects(_ host: Int, _ place: BackendID) -> Bool {
             hosts?.contains(host) ?? true && places?.contains(place) ?? true
         }
     }
@@ -53,26 +53,26 @@ struct BackendGroundTruth: Sendable {
     }
 
     /// The response that a host gets.
-    func answer(_ place: BackendID, to host: Int, isCheck: Bool, using random: inout SeededGenerator) -> Response {
-        for fault in faults where fault.concerns(host, place) && (isCheck || fault.isForRequests) {
-            if fault.share >= 1 || random.fraction() < fault.share { return fault.answer }
+    func response(_ place: BackendID, to host: Int, isCheck: Bool, using random: inout SeededGenerator) -> Response {
+        for fault in faults where fault.affects(host, place) && (isCheck || fault.isForRequests) {
+            if fault.share >= 1 || random.fraction() < fault.share { return fault.response }
         }
         return .good
     }
 
     /// Whether a host gets healthy responses, apart from random loss.
     func isGood(_ host: Int, _ place: BackendID) -> Bool {
-        !faults.contains { $0.share >= 1 && $0.concerns(host, place) }
+        !faults.contains { $0.share >= 1 && $0.affects(host, place) }
     }
 
     /// Whether all of a host's requests reach a backend.
     func reaches(_ host: Int, _ place: BackendID) -> Bool {
-        !faults.contains { $0.isForRequests && $0.concerns(host, place) }
+        !faults.contains { $0.isForRequests && $0.affects(host, place) }
     }
 
     /// Whether a backend is completely unreachable from a host.
     func isCut(_ host: Int, _ place: BackendID) -> Bool {
-        faults.contains { $0.isForRequests && $0.share >= 1 && $0.concerns(host, place) }
+        faults.contains { $0.isForRequests && $0.share >= 1 && $0.affects(host, place) }
     }
 
     /// Whether a backend is unreachable from every host.
@@ -82,7 +82,7 @@ struct BackendGroundTruth: Sendable {
 
     /// Whether all of a host's checks and requests succeed.
     func isSteady(_ host: Int, _ place: BackendID) -> Bool {
-        !faults.contains { $0.concerns(host, place) }
+        !faults.contains { $0.affects(host, place) }
     }
 }
 

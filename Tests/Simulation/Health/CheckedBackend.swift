@@ -29,7 +29,7 @@ final class CheckedBackend {
 
     /// Reports any successful requests since the last call.
     func noteServed(_ now: Duration) {
-        if streak.takeSuccess() { verdict.served(now: now) }
+        if streak.takeSuccess() { verdict.requestsSucceeded(now: now) }
     }
 }
 

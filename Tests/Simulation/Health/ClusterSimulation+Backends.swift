@@ -25,7 +25,7 @@ extension ClusterSimulation {
         guard let backends, let health = process.health else { return }
         let time = Duration.microseconds(now)
         health.pass(time, backends.world, using: &random)
-        if let fault = backends.fault(of: health, now: time) { judge.object("at \(process.identity) \(fault)") }
+        if let fault = backends.violation(of: health, now: time) { checker.fail("at \(process.identity) \(fault)") }
         if trace != nil { logChanges(of: health, process.identity) }
         queue.add(.backends(process), at: now + Self.backendStep)
     }
@@ -41,7 +41,7 @@ extension ClusterSimulation {
     }
 
     /// Whether every backend is up on all nodes and has at most three checkers per cluster.
-    var isCalm: Bool {
+    var isStable: Bool {
         let processes = hosts.compactMap(\.running)
         guard let places = backends?.world.places else { return true }
         return places.indices.allSatisfy { index in
@@ -50,12 +50,12 @@ extension ClusterSimulation {
             let checking = processes.filter { $0.isMember && $0.health?.outcomes[index].isChecking ?? false }
             // Nodes that start while all their seeds are down form a separate cluster.
             let most = processes.lazy.filter(\.isMember).map { process in
-                let known = Set((process.view?.living ?? []).map(\.identity))
+                let known = Set((process.view?.live ?? []).map(\.identity))
                 return checking.count { known.contains($0.identity) }
             }.max()
-            let isCalm = isUp && most ?? 0 <= CheckerAssignment.checkerCount
-            if !isCalm { log { "\(places[index]) is checked by \(checking.map(\.identity)), up everywhere: \(isUp)" } }
-            return isCalm
+            let isStable = isUp && most ?? 0 <= CheckerAssignment.checkerCount
+            if !isStable { log { "\(places[index]) is checked by \(checking.map(\.identity)), up everywhere: \(isUp)" } }
+            return isStable
         }
     }
 }

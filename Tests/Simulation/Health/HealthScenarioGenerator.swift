@@ -38,7 +38,7 @@ struct HealthScenarioGenerator {
         health.healthyThreshold = pick([(1, 75), (2, 25)])
         if random.below(4) == 0 { health.formerHosts = Set(0..<random.below(scenario.hostCount)) }
         // A machine is cloned with its name.
-        if new > 0, random.below(6) == 0 { scenario.namesakes = [old: random.below(old)] }
+        if new > 0, random.below(6) == 0 { scenario.duplicateNames = [old: random.below(old)] }
         scenario.health = health
         for host in 0..<old { add(.startLate(host, .milliseconds(random.below(400)))) }
         up = Set(0..<old)
@@ -47,30 +47,30 @@ struct HealthScenarioGenerator {
         for _ in 0..<(2 + random.below(5)) { disturb() }
         add(.backends(.endAll), .heal)
         pass(15...16)
-        add(.check("all is calm") { $0.isCalm })
+        add(.check("all is calm") { $0.isStable })
     }
 
     private enum Disturbance {
-        case brokenCheck, wall, death, outage, lostChecks, overload, newcomers, restart, leave, partition, stop, heal
+        case brokenCheck, firewall, death, outage, lostChecks, overload, newcomers, restart, leave, partition, stop, heal
     }
 
     private mutating func disturb() {
         let kind: Disturbance = pick([
-            (.brokenCheck, 20), (.wall, 16), (.death, 20), (.outage, 4), (.lostChecks, 4), (.overload, 5),
+            (.brokenCheck, 20), (.firewall, 16), (.death, 20), (.outage, 4), (.lostChecks, 4), (.overload, 5),
             (.newcomers, 16), (.restart, 8), (.leave, 3), (.partition, 6), (.stop, 3), (.heal, 8),
         ])
         switch kind {
         case .brokenCheck: breakCheck()
-        case .wall: begin(.init(hosts: some(of: up.sorted()), places: somePlaces, answer: badAnswer), "a wall")
-        case .death: begin(.init(places: somePlaces, answer: badAnswer), "dead")
-        case .outage: begin(.init(answer: badAnswer), "everything dead")
+        case .firewall: begin(.init(hosts: some(of: up.sorted()), places: somePlaces, response: badResponse), "a wall")
+        case .death: begin(.init(places: somePlaces, response: badResponse), "dead")
+        case .outage: begin(.init(response: badResponse), "everything dead")
         case .lostChecks:
-            begin(.init(answer: badAnswer, isForRequests: false, share: 0.02 + 0.2 * random.fraction()), "lost checks")
+            begin(.init(response: badResponse, isForRequests: false, share: 0.02 + 0.2 * random.fraction()), "lost checks")
         case .overload:
             let hosts = some(of: up.sorted(), most: 1)
-            begin(.init(hosts: hosts, answer: .none, isForRequests: false, share: 0.7), "a host without time")
+            begin(.init(hosts: hosts, response: .none, isForRequests: false, share: 0.7), "a host without time")
         case .newcomers:
-            if random.below(3) > 0 { begin(.init(hosts: Set(fresh), answer: badAnswer), "no way for new hosts") }
+            if random.below(3) > 0 { begin(.init(hosts: Set(fresh), response: badResponse), "no way for new hosts") }
             for host in fresh {
                 up.insert(host)
                 add(.startLate(host, .milliseconds(random.below(600))))
@@ -80,7 +80,7 @@ struct HealthScenarioGenerator {
             let host = some(of: up.sorted(), most: 1).first ?? 0
             add(.crash(host))
             pass(0...4)
-            add(.restart(host, keepsDecisions: true))
+            add(.restart(host, keepsOverrides: true))
         case .leave:
             guard up.count > 1, let host = some(of: up.sorted(), most: 1).first else { return }
             up.remove(host)
@@ -98,7 +98,7 @@ struct HealthScenarioGenerator {
     private mutating func breakCheck() {
         let places = random.below(2) == 0 ? nil : somePlaces
         let hosts = some(of: up.sorted())
-        begin(.init(hosts: hosts, places: places, answer: badAnswer, isForRequests: false), "wrong checks")
+        begin(.init(hosts: hosts, places: places, response: badResponse, isForRequests: false), "wrong checks")
     }
 
     private mutating func begin(_ fault: BackendGroundTruth.Fault, _ name: String) {
@@ -113,7 +113,7 @@ struct HealthScenarioGenerator {
 
     // MARK: Choices
 
-    private var badAnswer: BackendGroundTruth.Response {
+    private var badResponse: BackendGroundTruth.Response {
         mutating get { random.below(3) == 0 ? .none : .bad }
     }
 

@@ -59,8 +59,8 @@ struct HealthSimulationTests {
         scenario.health = health
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
         let share = 0.1 + 0.3 * random.fraction()
-        let answer: BackendGroundTruth.Response = random.below(2) == 0 ? .bad : .none
-        let lost = BackendGroundTruth.Fault(number: 1, answer: answer, isForRequests: false, share: share)
+        let response: BackendGroundTruth.Response = random.below(2) == 0 ? .bad : .none
+        let lost = BackendGroundTruth.Fault(number: 1, response: response, isForRequests: false, share: share)
         scenario.steps += [.pass(.seconds(5)), .backends(.begin(lost, "lost checks"))]
         for number in 2..<10 {
             let rest = random.below(health.pools[0])
@@ -88,7 +88,7 @@ struct HealthSimulationTests {
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
         let dead = BackendGroundTruth.Fault(
             places: [.init(pool: 0, backend: 0)],
-            answer: random.below(2) == 0 ? .bad : .none
+            response: random.below(2) == 0 ? .bad : .none
         )
         scenario.steps += [
             .pass(.milliseconds(5_000 + random.below(2_000))),

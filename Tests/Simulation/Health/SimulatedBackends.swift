@@ -23,14 +23,14 @@ final class SimulatedBackends {
     }
 
     /// The time in which others learn of a check, and in which a node notices that its requests fail.
-    private static let travel = Duration.milliseconds(1_300)
+    private static let propagationDelay = Duration.milliseconds(1_300)
 
     /// The time in which a node without a cluster finds out that a backend is dead.
     private let window: Duration
     /// The time in which a node without a cluster finds out that a backend is back.
     private let recovery: Duration
     /// The time in which a node checks a backend that all others have down.
-    private let trust: Duration
+    private let recheckWindow: Duration
     private(set) var world: BackendGroundTruth
     /// The reachability history, indexed by host and backend.
     private var routes: [[Route]]
@@ -44,7 +44,7 @@ final class SimulatedBackends {
     init(_ settings: HealthSettings, hostCount: Int) {
         window = settings.window
         recovery = settings.longestRound * Double(settings.healthyThreshold) + .milliseconds(300)
-        trust = settings.timing.trust * (1 + CheckSchedule.jitter) + recovery + settings.longestRound
+        recheckWindow = settings.timing.downRecheckInterval * (1 + CheckSchedule.jitter) + recovery + settings.longestRound
         world = BackendGroundTruth(pools: settings.pools)
         let count = world.places.count
         routes = Array(repeating: Array(repeating: Route(), count: count), count: hostCount)
@@ -82,27 +82,27 @@ final class SimulatedBackends {
     // MARK: Invariants
 
     /// Returns the first invariant violation in a node's backend states, if any.
-    func fault(of health: SimulatedHealth, now: Duration) -> String? {
+    func violation(of health: SimulatedHealth, now: Duration) -> String? {
         let outcomes = health.outcomes
         measure(health, outcomes, now: now)
-        guard health.isPresent else { return nil }
+        guard health.isCurrentRelease else { return nil }
         let routes = routes[health.host]
         for (index, place) in world.places.enumerated() {
             let outcome = outcomes[index]
-            let fault =
-                faultOfUse(outcome, routes[index], awakeSince: health.awakeSince, now: now) {
+            let violation =
+                unusedViolation(outcome, routes[index], awakeSince: health.awakeSince, now: now) {
                     world.places.indices.contains {
                         world.places[$0].pool == place.pool && outcomes[$0].isUsed && routes[$0].openSince != nil
                     }
                 }
-                ?? faultOfDeath(outcome, routes[index], dead: deadSince[index], awakeSince: health.awakeSince, now: now)
-            if let fault { return "\(place) \(fault) (\(outcome))" }
+                ?? deadViolation(outcome, routes[index], dead: deadSince[index], awakeSince: health.awakeSince, now: now)
+            if let violation { return "\(place) \(violation) (\(outcome))" }
         }
         return nil
     }
 
     /// A backend that a standalone node would use must be used.
-    private func faultOfUse(
+    private func unusedViolation(
         _ outcome: HealthOutcome,
         _ route: Route,
         awakeSince: Duration,
@@ -121,11 +121,11 @@ final class SimulatedBackends {
         }
         guard let good = route.goodSince else { return nil }
         let unused = min(since, now - max(good, outcome.since))
-        return unused > trust ? "is not used, which a node alone would do for \(unused)" : nil
+        return unused > recheckWindow ? "is not used, which a node alone would do for \(unused)" : nil
     }
 
     /// A backend that the node cannot reach must be removed.
-    private func faultOfDeath(
+    private func deadViolation(
         _ outcome: HealthOutcome,
         _ route: Route,
         dead: Duration?,
@@ -133,10 +133,10 @@ final class SimulatedBackends {
         now: Duration
     ) -> String? {
         guard outcome.state == .up else { return nil }
-        if let dead, now - max(dead, awakeSince) > window + Self.travel { return "is up, and dead for \(now - dead)" }
+        if let dead, now - max(dead, awakeSince) > window + Self.propagationDelay { return "is up, and dead for \(now - dead)" }
         // A node alone may have had it down before, for another reason.
         guard outcome.alone == .down, let cut = route.cutSince else { return nil }
-        let since = now - max(outcome.aloneSince, cut + Self.travel, awakeSince)
+        let since = now - max(outcome.aloneSince, cut + Self.propagationDelay, awakeSince)
         return since > window ? "is up, which a node alone has down for \(since)" : nil
     }
 }

@@ -29,7 +29,7 @@ struct SimulatedChecks {
     mutating func checkSoon(_ now: Duration, using random: inout SeededGenerator) {
         guard let due else { return }
         let delay = CheckSchedule(interval: settings.interval)
-            .soonDelay(threshold: settings.unhealthyThreshold, using: &random)
+            .fastDelay(threshold: settings.unhealthyThreshold, using: &random)
         self.due = min(due, now + delay)
     }
 
@@ -43,8 +43,8 @@ struct SimulatedChecks {
     ) -> Bool {
         if let due, due <= now {
             self.due = nil
-            let answer = ask(&random)
-            underWay = (now + (answer == .none ? settings.timeout : .zero), answer == .good)
+            let response = ask(&random)
+            underWay = (now + (response == .none ? settings.timeout : .zero), response == .good)
         }
         guard let ended = underWay, ended.endsAt <= now else { return false }
         underWay = nil

@@ -7,7 +7,7 @@ import Health
 final class SimulatedHealth {
     let host: Int
     /// Whether the node runs this release's rule.
-    let isPresent: Bool
+    let isCurrentRelease: Bool
     /// When the node started or last resumed from a pause.
     private(set) var awakeSince: Duration
     private let settings: HealthSettings
@@ -31,14 +31,14 @@ final class SimulatedHealth {
         awakeSince = now
         passedAt = now
         turns = settings.pools.map { _ in 0 }
-        let isPresent = !settings.formerHosts.contains(host)
-        self.isPresent = isPresent
+        let isCurrentRelease = !settings.formerHosts.contains(host)
+        self.isCurrentRelease = isCurrentRelease
         let timing = settings.timing
         backends = BackendGroundTruth(pools: settings.pools).places.map { place in
             CheckedBackend(
                 place,
-                verdict: isPresent
-                    ? ClusterHealthState(own: own, timing: timing, now: now)
+                verdict: isCurrentRelease
+                    ? ClusterHealthState(nodeName: own, timing: timing, now: now)
                     : LegacyHealthState(own: own, timing: timing, now: now),
                 alone: SimulatedChecks(settings, state: .unchecked, now: now, using: &random)
             )
@@ -52,7 +52,7 @@ final class SimulatedHealth {
         var outcomes: [HealthOutcome] = []
         outcomes.reserveCapacity(backends.count)
         for pool in pools {
-            let isOut = isOut(pool)
+            let isPoolDown = isPoolDown(pool)
             for backend in pool {
                 let verdict = backend.verdict
                 outcomes.append(
@@ -60,7 +60,7 @@ final class SimulatedHealth {
                         state: verdict.state,
                         since: backend.changedAt,
                         isChecking: verdict.isChecking,
-                        isUsed: isOut ? verdict.isDoubtful : verdict.state == .up,
+                        isUsed: isPoolDown ? verdict.isDownOnlyByPeers : verdict.state == .up,
                         isOwnDown: (backend.checks?.history.state ?? backend.lastFound) == .down,
                         alone: backend.alone.history.state,
                         aloneSince: backend.alone.changedAt
@@ -75,7 +75,7 @@ final class SimulatedHealth {
 
     /// Reassigns checkers among the live, non-draining members.
     func apply(_ view: ClusterView, now: Duration, using random: inout SeededGenerator) {
-        let able = view.living.filter { !$0.facts.isDraining }.map(\.identity.name)
+        let able = view.live.filter { !$0.metadata.isDraining }.map(\.identity.name)
         guard able != members else { return }
         members = able.isEmpty ? [own] : able
         assign(now: now, using: &random)
@@ -87,35 +87,35 @@ final class SimulatedHealth {
             let count = type(of: backend.verdict).candidateCount
             let candidates = assignment.checkers(of: backend.key.rawValue, count: count)
             backend.noteServed(now)
-            take(backend.verdict.assigned(to: candidates, without: faulty, now: now), backend, now, &random)
+            handle(backend.verdict.assigned(to: candidates, without: faulty, now: now), backend, now, &random)
         }
     }
 
-    func hear(_ opinions: [HealthReport], from member: String, now: Duration, using random: inout SeededGenerator) {
-        for opinion in opinions {
-            guard let backend = backends.first(where: { $0.key == opinion.key }) else { continue }
+    func hear(_ healthReports: [HealthReport], from member: String, now: Duration, using random: inout SeededGenerator) {
+        for healthReport in healthReports {
+            guard let backend = backends.first(where: { $0.key == healthReport.key }) else { continue }
             let observation = ClusterHealthState.Observation(
-                isUp: opinion.isUp,
-                streak: Int(opinion.streak),
-                age: .milliseconds(Int64(opinion.ageMilliseconds)),
-                upFor: opinion.upForMilliseconds.map { .milliseconds(Int64($0)) }
+                isUp: healthReport.isUp,
+                streak: Int(healthReport.streak),
+                age: .milliseconds(Int64(healthReport.ageMilliseconds)),
+                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
             )
             backend.noteServed(now)
-            take(backend.verdict.heard(from: member, observation, now: now), backend, now, &random)
+            handle(backend.verdict.receiveReport(from: member, observation, now: now), backend, now, &random)
         }
     }
 
     func forget(_ member: String, now: Duration, using random: inout SeededGenerator) {
         for backend in backends {
             backend.noteServed(now)
-            take(backend.verdict.gone(member, now: now), backend, now, &random)
+            handle(backend.verdict.removeMember(member, now: now), backend, now, &random)
         }
     }
 
     /// This node's health reports.
-    func opinions(now: Duration) -> [HealthReport] {
+    func healthReports(now: Duration) -> [HealthReport] {
         backends.compactMap { backend in
-            backend.verdict.ownObservation(now: now).map {
+            backend.verdict.localObservation(now: now).map {
                 HealthReport(
                     key: backend.key,
                     isUp: $0.isUp,
@@ -135,13 +135,13 @@ final class SimulatedHealth {
         passedAt = now
         for backend in backends {
             let ask = { [host] (random: inout SeededGenerator) in
-                world.answer(backend.place, to: host, isCheck: true, using: &random)
+                world.response(backend.place, to: host, isCheck: true, using: &random)
             }
             _ = backend.alone.pass(now, using: &random, ask: ask)
             if backend.checks?.pass(now, using: &random, ask: ask) == true { checked(backend, now, &random) }
             if let event = backend.nextEvent, event <= now {
                 backend.noteServed(now)
-                take(backend.verdict.tick(now: now), backend, now, &random)
+                handle(backend.verdict.tick(now: now), backend, now, &random)
             }
         }
         for pool in pools.indices { request(pool, now, world, &random) }
@@ -151,13 +151,13 @@ final class SimulatedHealth {
     private func checked(_ backend: CheckedBackend, _ now: Duration, _ random: inout SeededGenerator) {
         guard let history = backend.checks?.history else { return }
         backend.noteServed(now)
-        take(backend.verdict.checked(history, now: now), backend, now, &random)
+        handle(backend.verdict.recordCheck(history, now: now), backend, now, &random)
     }
 
     private func review(_ now: Duration, _ random: inout SeededGenerator) {
         reviewAt = now + .milliseconds(250)
         var members = FaultyMemberDetector()
-        for backend in backends { backend.verdict.tell(&members) }
+        for backend in backends { backend.verdict.report(&members) }
         guard members.names != faulty else { return }
         faulty = members.names
         assign(now: now, using: &random)
@@ -166,23 +166,23 @@ final class SimulatedHealth {
     /// Sends a request to the pool's next up backend or, if there is none, to one that only peers marked down.
     private func request(_ pool: Int, _ now: Duration, _ world: BackendGroundTruth, _ random: inout SeededGenerator) {
         let backends = pools[pool]
-        let isOut = isOut(backends)
+        let isPoolDown = isPoolDown(backends)
         for _ in backends {
             turns[pool] = (turns[pool] + 1) % backends.count
             let backend = backends[turns[pool]]
-            guard isOut ? backend.verdict.isDoubtful : backend.verdict.state == .up else { continue }
-            if world.answer(backend.place, to: host, isCheck: false, using: &random) == .good {
+            guard isPoolDown ? backend.verdict.isDownOnlyByPeers : backend.verdict.state == .up else { continue }
+            if world.response(backend.place, to: host, isCheck: false, using: &random) == .good {
                 backend.streak.recordSuccess()
             } else if backend.streak.recordFailure(threshold: settings.failuresMax) {
-                take(backend.verdict.failed(now: now), backend, now, &random)
+                handle(backend.verdict.requestsFailed(now: now), backend, now, &random)
             }
             return
         }
     }
 
-    private func isOut(_ pool: [CheckedBackend]) -> Bool { !pool.contains { $0.verdict.state == .up } }
+    private func isPoolDown(_ pool: [CheckedBackend]) -> Bool { !pool.contains { $0.verdict.state == .up } }
 
-    private func take(
+    private func handle(
         _ change: ClusterHealthState.Change,
         _ backend: CheckedBackend,
         _ now: Duration,
@@ -204,7 +204,7 @@ final class SimulatedHealth {
         guard change.verdict != .unchanged else { return }
         backend.changedAt = now
         let pool = pools[backend.place.pool]
-        let isOut = isOut(pool)
-        for other in pool { take(other.verdict.needed(isOut, now: now), other, now, &random) }
+        let isPoolDown = isPoolDown(pool)
+        for other in pool { handle(other.verdict.setPoolDown(isPoolDown, now: now), other, now, &random) }
     }
 }

@@ -49,9 +49,9 @@ package enum ConfigurationKeys {
 
         /// The value of a named entry here.
         var name: Self {
-            var place = self.key("name")
-            place.form = self.form
-            return place
+            var location = self.key("name")
+            location.form = self.form
+            return location
         }
 
         /// The errors for a file that has `text` at this position.
@@ -63,31 +63,31 @@ package enum ConfigurationKeys {
     private static let unknown = "zzzzqqqq"
 
     /// The path of every key, without user-chosen names and list indices.
-    package static var paths: Set<String> { Set(self.forms.keys).subtracting([""]) }
+    package static var paths: Set<String> { Set(self.schemas.keys).subtracting([""]) }
 
     /// The schema for each path.
     ///
     /// The empty path is the document root.
-    package static let forms: [String: KeySchema] = {
-        var forms = ["": KeySchema(keys: keys(at: ProbeLocation()))]
-        var open = forms[""]?.keys.map { ProbeLocation().key($0) } ?? []
-        while let place = open.popLast() {
-            guard forms[place.form] == nil else { continue }
-            var form = KeySchema(value: value(at: place))
-            for (way, below) in [(\KeySchema.keys, place), (\.named, place.name), (\.listed, place.element)] {
+    package static let schemas: [String: KeySchema] = {
+        var schemas = ["": KeySchema(keys: keys(at: ProbeLocation()))]
+        var open = schemas[""]?.keys.map { ProbeLocation().key($0) } ?? []
+        while let location = open.popLast() {
+            guard schemas[location.form] == nil else { continue }
+            var form = KeySchema(value: value(at: location))
+            for (way, below) in [(\KeySchema.keys, location), (\.named, location.name), (\.listed, location.element)] {
                 let found = keys(at: below)
                 form[keyPath: way] = found
                 open += found.map(below.key)
             }
-            forms[place.form] = form
+            schemas[location.form] = form
         }
-        return forms
+        return schemas
     }()
 
     /// The known keys of the mapping at a location; empty if no such mapping is allowed.
-    private static func keys(at place: ProbeLocation) -> [String] {
-        place.errors(with: "{\(self.unknown): 1}").lazy.compactMap { error in
-            guard error.path == YAMLDraft.path(place.path, self.unknown),
+    private static func keys(at location: ProbeLocation) -> [String] {
+        location.errors(with: "{\(self.unknown): 1}").lazy.compactMap { error in
+            guard error.path == YAMLDraft.path(location.path, self.unknown),
                 case .keys(let keys, isUnknown: true) = RepairHint(error.message), !keys.isEmpty
             else { return nil }
             return keys
@@ -95,12 +95,12 @@ package enum ConfigurationKeys {
     }
 
     /// The expected value type; nil if it is unknown or a mapping with known keys.
-    private static func value(at place: ProbeLocation, depth: Int = 0) -> Value? {
-        guard depth < 4, let error = place.errors(with: "~").first(where: { $0.path == place.path }) else { return nil }
+    private static func value(at location: ProbeLocation, depth: Int = 0) -> Value? {
+        guard depth < 4, let error = location.errors(with: "~").first(where: { $0.path == location.path }) else { return nil }
         switch RepairHint(error.message) {
         case .value(let words): return .single(words)
-        case .list: return .list(self.value(at: place.element, depth: depth + 1))
-        case .names: return .names(self.value(at: place.name, depth: depth + 1))
+        case .list: return .list(self.value(at: location.element, depth: depth + 1))
+        case .names: return .names(self.value(at: location.name, depth: depth + 1))
         default: return nil
         }
     }

@@ -69,15 +69,15 @@ package indirect enum YAMLDraft: Sendable, Equatable {
     /// The path of the mapping or list that has an element at a path.
     package func parent(of path: String) -> String? {
         var parent: String?
-        self.visit { place, draft in
-            guard path.count > place.count, path.hasPrefix(place) else { return }
+        self.visit { currentPath, draft in
+            guard path.count > currentPath.count, path.hasPrefix(currentPath) else { return }
             let isDirect =
                 switch draft {
-                case .mapping(let entries): entries.contains { Self.path(place, $0.key) == path }
-                case .list(let elements): elements.indices.contains { "\(place)[\($0)]" == path }
+                case .mapping(let entries): entries.contains { Self.path(currentPath, $0.key) == path }
+                case .list(let elements): elements.indices.contains { "\(currentPath)[\($0)]" == path }
                 case .text, .quoted: false
                 }
-            if isDirect { parent = place }
+            if isDirect { parent = currentPath }
         }
         return parent
     }
@@ -100,14 +100,14 @@ package indirect enum YAMLDraft: Sendable, Equatable {
         case changed(YAMLDraft)
     }
 
-    private func changed(at path: String, from place: String, _ body: (YAMLDraft) -> YAMLDraft?) -> Change {
-        if path == place { return body(self).map(Change.changed) ?? .removed }
-        guard path.hasPrefix(place) else { return .elsewhere }
+    private func changed(at path: String, from currentPath: String, _ body: (YAMLDraft) -> YAMLDraft?) -> Change {
+        if path == currentPath { return body(self).map(Change.changed) ?? .removed }
+        guard path.hasPrefix(currentPath) else { return .elsewhere }
         switch self {
         case .text, .quoted: return .elsewhere
         case .list(var elements):
             for index in elements.indices {
-                switch elements[index].changed(at: path, from: "\(place)[\(index)]", body) {
+                switch elements[index].changed(at: path, from: "\(currentPath)[\(index)]", body) {
                 case .elsewhere: continue
                 case .removed: elements.remove(at: index)
                 case .changed(let draft): elements[index] = draft
@@ -116,7 +116,7 @@ package indirect enum YAMLDraft: Sendable, Equatable {
             }
         case .mapping(var entries):
             for index in entries.indices {
-                switch entries[index].value.changed(at: path, from: Self.path(place, entries[index].key), body) {
+                switch entries[index].value.changed(at: path, from: Self.path(currentPath, entries[index].key), body) {
                 case .elsewhere: continue
                 case .removed: entries.remove(at: index)
                 case .changed(let draft): entries[index].value = draft

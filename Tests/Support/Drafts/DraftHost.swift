@@ -6,13 +6,13 @@ package struct FuzzEnvironment: Sendable {
     /// Names of listeners.
     package var listeners = ["web", "side"]
     /// The listener addresses, with ephemeral ports.
-    package var listening = ["127.0.0.1:0"]
+    package var listenAddresses = ["127.0.0.1:0"]
     /// The addresses of the test's backends.
     package var backends: [String]
     /// The URLs that the test serves.
     package var urls: [String] = []
     /// The key paths to omit, including everything below them.
-    package var without: Set<String> = []
+    package var excludedKeys: Set<String> = []
     /// The durations to choose from.
     ///
     /// A key that accepts none of them gets its minimum.
@@ -21,12 +21,12 @@ package struct FuzzEnvironment: Sendable {
     /// loop.
     package var durations: [String]?
     /// A directory owned by the test.
-    package let folder: String
+    package let directory: String
 
     /// Creates the environment and writes its files to the directory.
-    package init(backends: [String], folder: String) throws {
+    package init(backends: [String], directory: String) throws {
         self.backends = backends
-        self.folder = folder
+        self.directory = directory
         for (name, text) in Self.files { try self.write(text, to: name) }
         try self.write("[\(backends.map { "\"\($0)\"" }.joined(separator: ", "))]\n", to: "backends")
     }
@@ -47,7 +47,7 @@ package struct FuzzEnvironment: Sendable {
     ]
 
     private func write(_ text: String, to name: String) throws {
-        guard let file = fopen("\(self.folder)/\(name)", "w") else {
+        guard let file = fopen("\(self.directory)/\(name)", "w") else {
             throw ConfigurationGeneratorError(text: "\(name): errno \(errno)")
         }
         defer { fclose(file) }
@@ -64,11 +64,11 @@ package struct FuzzEnvironment: Sendable {
             case .users(let path): (path, "users")
             case .backends(let path): (path, "backends")
             case .map(let path, let kind, _): (path, kind.rawValue)
-            case .page(let path): (path, ["html", "json", "txt"].first(where: path.hasSuffix).map { "page.\($0)" })
+            case .errorPage(let path): (path, ["html", "json", "txt"].first(where: path.hasSuffix).map { "page.\($0)" })
             default: ("", nil)
             }
         guard let wanted else { return [FileProblem("there is no such file here")] }
-        return path == "\(self.folder)/\(wanted)" ? [] : [FileProblem("must be \(self.folder)/\(wanted)")]
+        return path == "\(self.directory)/\(wanted)" ? [] : [FileProblem("must be \(self.directory)/\(wanted)")]
     }
 }
 

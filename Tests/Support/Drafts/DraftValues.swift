@@ -5,15 +5,15 @@ struct RandomValueGenerator {
     var maps: [String] = []
 
     /// A value for `path` that fits an error's description; nil if the environment has none.
-    func value(for words: String, at path: String, _ maker: inout FuzzInputGenerator) -> YAMLDraft? {
-        if words.hasPrefix("/") || words.hasPrefix("{") { return .text(words) }
-        if let known = Self.kinds.first(where: { words.contains($0.sign) }) {
-            return known.make(self, &maker).map(YAMLDraft.text)
+    func value(for expectation: String, at path: String, _ generator: inout FuzzInputGenerator) -> YAMLDraft? {
+        if expectation.hasPrefix("/") || expectation.hasPrefix("{") { return .text(expectation) }
+        if let known = Self.kinds.first(where: { expectation.contains($0.sign) }) {
+            return known.make(self, &generator).map(YAMLDraft.text)
         }
-        if let number = self.number(words, &maker) { return .text(number) }
-        let examples = Self.examples(of: words)
-        if let example = examples.isEmpty ? nil : maker.element(examples) { return .text(example) }
-        return .text(self.text(&maker))
+        if let number = self.number(expectation, &generator) { return .text(number) }
+        let examples = Self.examples(of: expectation)
+        if let example = examples.isEmpty ? nil : generator.element(examples) { return .text(example) }
+        return .text(self.text(&generator))
     }
 
     // MARK: Kinds
@@ -29,7 +29,7 @@ struct RandomValueGenerator {
         ("a URL", { $1.chance(50) || $0.host.urls.isEmpty ? FuzzVocabulary.path(&$1) : $1.element($0.host.urls) }),
         ("the URL", { $0.host.urls.isEmpty ? nil : $1.element($0.host.urls) }),
         ("HOST:PORT", { $1.element($0.host.backends) }),
-        ("an IP address with a port", { $1.element($0.host.listening) }),
+        ("an IP address with a port", { $1.element($0.host.listenAddresses) }),
         ("the IP address", { _, _ in nil }),
         ("a network", { $1.element(["192.0.2.0/24", "192.0.2.1", "127.0.0.0/8", "0.0.0.0/0", "::/0", "unix"]) }),
         ("a host", { $1.element(FuzzVocabulary.hosts + ["*.test", "a.test:8080", $0.template(&$1)]) }),
@@ -61,17 +61,17 @@ struct RandomValueGenerator {
     /// An existing or new file.
     ///
     /// Validation later reports which one is needed.
-    private func file(_ maker: inout FuzzInputGenerator) -> String {
-        "\(self.host.folder)/\(maker.element(["page.html", "page.json", "page.txt", "exact", "new"]))"
+    private func file(_ generator: inout FuzzInputGenerator) -> String {
+        "\(self.host.directory)/\(generator.element(["page.html", "page.json", "page.txt", "exact", "new"]))"
     }
 
-    private func path(_ maker: inout FuzzInputGenerator) -> String {
-        maker.chance(40) ? "/\(self.template(&maker))" : FuzzVocabulary.path(&maker)
+    private func path(_ generator: inout FuzzInputGenerator) -> String {
+        generator.chance(40) ? "/\(self.template(&generator))" : FuzzVocabulary.path(&generator)
     }
 
     /// An arbitrary string.
-    func text(_ maker: inout FuzzInputGenerator) -> String {
-        maker.chance(45) ? self.template(&maker) : maker.element(FuzzVocabulary.values + FuzzVocabulary.segments)
+    func text(_ generator: inout FuzzInputGenerator) -> String {
+        generator.chance(45) ? self.template(&generator) : generator.element(FuzzVocabulary.values + FuzzVocabulary.segments)
     }
 
     // MARK: Request variables
@@ -80,51 +80,51 @@ struct RandomValueGenerator {
     private static let names = ConfigurationKeys.names(in: #"{maps: {m: {key: "${zzzzqqqq}"}}}"#)
     private static let logNames = ConfigurationKeys.names(in: #"{log: {access: {to: "off", format: "${zzzzqqqq}"}}}"#)
 
-    private func template(_ maker: inout FuzzInputGenerator) -> String { self.template(of: Self.names, &maker) }
+    private func template(_ generator: inout FuzzInputGenerator) -> String { self.template(of: Self.names, &generator) }
 
-    private func logTemplate(_ maker: inout FuzzInputGenerator) -> String { self.template(of: Self.logNames, &maker) }
+    private func logTemplate(_ generator: inout FuzzInputGenerator) -> String { self.template(of: Self.logNames, &generator) }
 
     /// A template with one or more variables, some with defaults.
-    private func template(of names: [String], _ maker: inout FuzzInputGenerator) -> String {
-        (0...maker.below(3)).map { _ in
-            let literal = maker.chance(40) ? maker.element(["-", "/", ".", "a"]) : ""
-            guard maker.chance(60) else { return "\(literal)${\(1 + maker.below(4))}" }
-            var name = names.isEmpty ? "host" : maker.element(names)
+    private func template(of names: [String], _ generator: inout FuzzInputGenerator) -> String {
+        (0...generator.below(3)).map { _ in
+            let literal = generator.chance(40) ? generator.element(["-", "/", ".", "a"]) : ""
+            guard generator.chance(60) else { return "\(literal)${\(1 + generator.below(4))}" }
+            var name = names.isEmpty ? "host" : generator.element(names)
             if name.hasPrefix("map:") {
-                name = self.maps.isEmpty ? "path" : "map:\(maker.element(self.maps))"
+                name = self.maps.isEmpty ? "path" : "map:\(generator.element(self.maps))"
             } else if let colon = name.firstIndex(of: ":") {
-                name = "\(name[...colon])\(maker.element(FuzzVocabulary.names))"
+                name = "\(name[...colon])\(generator.element(FuzzVocabulary.names))"
             }
-            return "\(literal)${\(name)\(maker.chance(30) ? "|\(maker.element(FuzzVocabulary.segments))" : "")}"
+            return "\(literal)${\(name)\(generator.chance(30) ? "|\(generator.element(FuzzVocabulary.segments))" : "")}"
         }.joined()
     }
 
     // MARK: Numbers and words
 
     /// A number, duration or size within the described range, often at a boundary; nil for other types.
-    private func number(_ words: String, _ maker: inout FuzzInputGenerator) -> String? {
-        if words.hasPrefix("a duration") {
+    private func number(_ expectation: String, _ generator: inout FuzzInputGenerator) -> String? {
+        if expectation.hasPrefix("a duration") {
             // The last value exceeds every limit, which makes the parser report the range.
-            return maker.element(self.host.durations ?? ["10ms", "100ms", "1s", "5s", "1m", "0", "1h", "99999d"])
+            return generator.element(self.host.durations ?? ["10ms", "100ms", "1s", "5s", "1m", "0", "1h", "99999d"])
         }
-        if words.hasPrefix("a size") {
-            return maker.element(["0", "1B", "100B", "1KiB", "64KiB", "1MiB", "16MiB", "99999999GiB"])
+        if expectation.hasPrefix("a size") {
+            return generator.element(["0", "1B", "100B", "1KiB", "64KiB", "1MiB", "16MiB", "99999999GiB"])
         }
-        if words.hasSuffix("a percentage such as 20%") { return maker.element(["off", "0%", "20%", "100%"]) }
-        guard let match = words.firstMatch(of: #/(\d+)([A-Za-z]*) to (\d+)([A-Za-z]*)$/#), let low = Int(match.1),
+        if expectation.hasSuffix("a percentage such as 20%") { return generator.element(["off", "0%", "20%", "100%"]) }
+        guard let match = expectation.firstMatch(of: #/(\d+)([A-Za-z]*) to (\d+)([A-Za-z]*)$/#), let low = Int(match.1),
             let high = Int(match.3)
         else { return nil }
         let (least, most) = ("\(low)\(match.2)", "\(high)\(match.4)")
         if self.host.durations != nil, ["ms", "s", "m", "h", "d"].contains(match.4) { return least }
         // Small percentages rarely have a visible effect.
-        if high == 100, match.4.isEmpty { return maker.element(["\(low)", "50", "100", "100"]) }
-        guard match.2.isEmpty, match.4.isEmpty, maker.chance(60) else { return maker.element([least, least, most]) }
-        return "\(low + maker.below(min(high - low, 10) + 1))"
+        if high == 100, match.4.isEmpty { return generator.element(["\(low)", "50", "100", "100"]) }
+        guard match.2.isEmpty, match.4.isEmpty, generator.chance(60) else { return generator.element([least, least, most]) }
+        return "\(low + generator.below(min(high - low, 10) + 1))"
     }
 
     /// The values suggested by `a, b or c` or `such as`, excluding anything that could be an address.
-    private static func examples(of words: String) -> [String] {
-        let list = words.firstRange(of: "such as ").map { words[$0.upperBound...] } ?? words[...]
+    private static func examples(of expectation: String) -> [String] {
+        let list = expectation.firstRange(of: "such as ").map { expectation[$0.upperBound...] } ?? expectation[...]
         let parts = list.replacing(" or ", with: ", ").split(separator: ", ").map { $0.filter { $0 != "\"" } }
         return parts.filter { part in
             part.utf8.allSatisfy {

@@ -1,22 +1,22 @@
 /// Generates random regexes and strings that match them.
 package enum RandomRegex {
     /// A path regex, which may have optional groups.
-    static func path(_ maker: inout FuzzInputGenerator) -> String {
-        (0...maker.below(3)).map { _ in
-            let part = "/" + self.part(&maker)
-            return maker.chance(40) ? "(\(part))" + maker.element(["?", "*", "", "{0,2}"]) : part
+    static func path(_ generator: inout FuzzInputGenerator) -> String {
+        (0...generator.below(3)).map { _ in
+            let part = "/" + self.part(&generator)
+            return generator.chance(40) ? "(\(part))" + generator.element(["?", "*", "", "{0,2}"]) : part
         }.joined()
     }
 
     /// A regex for any other value.
-    static func value(_ maker: inout FuzzInputGenerator) -> String {
-        maker.chance(20) ? "(?i)\(self.part(&maker))" : self.part(&maker) + (maker.chance(30) ? self.part(&maker) : "")
+    static func value(_ generator: inout FuzzInputGenerator) -> String {
+        generator.chance(20) ? "(?i)\(self.part(&generator))" : self.part(&generator) + (generator.chance(30) ? self.part(&generator) : "")
     }
 
-    private static func part(_ maker: inout FuzzInputGenerator) -> String {
-        let word = maker.element(FuzzVocabulary.segments)
-        let other = maker.element(FuzzVocabulary.segments)
-        return maker.element([
+    private static func part(_ generator: inout FuzzInputGenerator) -> String {
+        let word = generator.element(FuzzVocabulary.segments)
+        let other = generator.element(FuzzVocabulary.segments)
+        return generator.element([
             word, "(\(word)|\(other))", "(\(word))?\(other)", "(?:(\(word))|(\(other)))", "([a-z]+)", "[0-9]{1,3}",
             "(.*)",
             "(\\d+)?", "[^/]*", "(?:\(word)-?)+", "\\w+", "(?:x|(\(word)))(\(other))?",
@@ -26,32 +26,32 @@ package enum RandomRegex {
     /// A string that matches a generated regex.
     ///
     /// Other regexes are handled on a best-effort basis.
-    package static func match(_ expression: String, _ maker: inout FuzzInputGenerator) -> String {
-        var rest = expression.replacing("(?i)", with: "")[...]
-        return self.alternatives(&rest, &maker)
+    package static func match(_ regex: String, _ generator: inout FuzzInputGenerator) -> String {
+        var rest = regex.replacing("(?i)", with: "")[...]
+        return self.alternatives(&rest, &generator)
     }
 
-    private static func alternatives(_ rest: inout Substring, _ maker: inout FuzzInputGenerator) -> String {
-        var texts = [self.sequence(&rest, &maker)]
+    private static func alternatives(_ rest: inout Substring, _ generator: inout FuzzInputGenerator) -> String {
+        var texts = [self.sequence(&rest, &generator)]
         while rest.first == "|" {
             rest.removeFirst()
-            texts.append(self.sequence(&rest, &maker))
+            texts.append(self.sequence(&rest, &generator))
         }
-        return maker.element(texts)
+        return generator.element(texts)
     }
 
-    private static func sequence(_ rest: inout Substring, _ maker: inout FuzzInputGenerator) -> String {
+    private static func sequence(_ rest: inout Substring, _ generator: inout FuzzInputGenerator) -> String {
         var text = ""
         while let next = rest.first, next != "|", next != ")" {
             let before = rest
-            var piece = self.atom(&rest, &maker)
+            var piece = self.atom(&rest, &generator)
             let range = self.repetition(&rest)
-            let count = range.lowerBound + maker.below(range.count)
+            let count = range.lowerBound + generator.below(range.count)
             // Each repetition may match something else.
             for index in 0..<count {
                 if index > 0 {
                     var again = before
-                    piece = self.atom(&again, &maker)
+                    piece = self.atom(&again, &generator)
                 }
                 text += piece
             }
@@ -59,22 +59,22 @@ package enum RandomRegex {
         return text
     }
 
-    private static func atom(_ rest: inout Substring, _ maker: inout FuzzInputGenerator) -> String {
+    private static func atom(_ rest: inout Substring, _ generator: inout FuzzInputGenerator) -> String {
         let first = rest.removeFirst()
         switch first {
         case "(":
             if rest.hasPrefix("?:") { rest.removeFirst(2) }
-            let text = self.alternatives(&rest, &maker)
+            let text = self.alternatives(&rest, &generator)
             if rest.first == ")" { rest.removeFirst() }
             return text
         case "[":
             let inside = rest.prefix { $0 != "]" }
             rest = rest.dropFirst(inside.count + 1)
-            return inside.hasPrefix("0") ? "\(maker.below(10))" : maker.element(["a", "b", "q"])
+            return inside.hasPrefix("0") ? "\(generator.below(10))" : generator.element(["a", "b", "q"])
         case "\\":
             let kind = rest.popFirst() ?? "\\"
-            return kind == "d" ? "\(maker.below(10))" : kind == "w" ? maker.element(["a", "1", "_"]) : "\(kind)"
-        case ".": return maker.element(["a", "/", "%20", "."])
+            return kind == "d" ? "\(generator.below(10))" : kind == "w" ? generator.element(["a", "1", "_"]) : "\(kind)"
+        case ".": return generator.element(["a", "/", "%20", "."])
         default: return "\(first)"
         }
     }

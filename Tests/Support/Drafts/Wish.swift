@@ -22,7 +22,7 @@ enum RepairHint: Equatable {
     init(_ message: String) {
         if message.hasPrefix("required key is missing") {
             self = .key
-        } else if let list = Self.rest(of: message, behind: "unknown key; known keys are ") {
+        } else if let list = Self.rest(of: message, after: "unknown key; known keys are ") {
             self = .keys(Self.names(list), isUnknown: true)
         } else if message.hasPrefix("unknown key") {
             self = .keys([], isUnknown: true)
@@ -32,7 +32,7 @@ enum RepairHint: Equatable {
             of: #/^(?:must have exactly one of|has)? ?(\w+(?:(?:, | and )\w+)+)(?: exclude|;|$)/#
         ) {
             self = .one(of: Self.names(String(match.1).replacing(" and ", with: ", ")))
-        } else if let rest = Self.rest(of: message, behind: "must be ") {
+        } else if let rest = Self.rest(of: message, after: "must be ") {
             self = Self.expected(rest.firstRange(of: ", got ").map { String(rest[..<$0.lowerBound]) } ?? rest)
         } else if ["remove it", "twice", "has no effect", "no such file", "add it to maps"].contains(
             where: message.contains
@@ -45,14 +45,14 @@ enum RepairHint: Equatable {
 
     private static func expected(_ words: String) -> Self {
         let keys = ["a mapping with the keys ", "a mapping with the key "].lazy.compactMap {
-            self.rest(of: words, behind: $0)
+            self.rest(of: words, after: $0)
         }
         if let list = keys.first { return .keys(self.names(list), isUnknown: false) }
         if words.hasPrefix("a mapping of ") { return .names }
         return words.hasPrefix("a list of ") ? .list : .value(words)
     }
 
-    private static func rest(of text: String, behind sign: String) -> String? {
+    private static func rest(of text: String, after sign: String) -> String? {
         text.hasPrefix(sign) ? String(text.dropFirst(sign.count)) : nil
     }
 

@@ -15,7 +15,7 @@ package enum FuzzVocabulary {
         ]
 
     /// A random path.
-    package static func path(_ maker: inout FuzzInputGenerator) -> String {
-        maker.chance(10) ? "/" : (0...maker.below(3)).map { _ in "/" + maker.element(self.segments) }.joined()
+    package static func path(_ generator: inout FuzzInputGenerator) -> String {
+        generator.chance(10) ? "/" : (0...generator.below(3)).map { _ in "/" + generator.element(self.segments) }.joined()
     }
 }

@@ -10,28 +10,28 @@ package struct TestHeaderList: Sendable, Equatable, Sequence, ExpressibleByDicti
         package var value: String
     }
 
-    private var fields: [Header] = []
+    private var headers: [Header] = []
 
-    package init(_ fields: [(String, String)] = []) {
-        self.fields = fields.map { Header(name: $0.0, value: $0.1) }
+    package init(_ headers: [(String, String)] = []) {
+        self.headers = headers.map { Header(name: $0.0, value: $0.1) }
     }
 
     package init(dictionaryLiteral elements: (String, String)...) { self.init(elements) }
 
-    package var count: Int { self.fields.count }
+    package var count: Int { self.headers.count }
 
-    package func makeIterator() -> IndexingIterator<[Header]> { self.fields.makeIterator() }
+    package func makeIterator() -> IndexingIterator<[Header]> { self.headers.makeIterator() }
 
     /// The first value of the named header.
-    package func first(name: String) -> String? { self.fields.first { $0.name == name }?.value }
+    package func first(name: String) -> String? { self.headers.first { $0.name == name }?.value }
 
     package func contains(name: String) -> Bool { self.first(name: name) != nil }
 
-    package mutating func add(name: String, value: String) { self.fields.append(Header(name: name, value: value)) }
+    package mutating func add(name: String, value: String) { self.headers.append(Header(name: name, value: value)) }
 
     /// The uncompressed HPACK block (RFC 7541 section 6.2.2).
     package var block: [UInt8] {
-        self.fields.flatMap { [0] + Self.text(Array($0.name.utf8)) + Self.text(Array($0.value.utf8)) }
+        self.headers.flatMap { [0] + Self.text(Array($0.name.utf8)) + Self.text(Array($0.value.utf8)) }
     }
 
     /// An HPACK string literal (RFC 7541 sections 5.1 and 5.2).
@@ -53,7 +53,7 @@ package final class TestHPACKDecoder {
 
     private var inflater: OpaquePointer?
     /// The names of all headers received as never-indexed.
-    package private(set) var secretNames: [String] = []
+    package private(set) var neverIndexedNames: [String] = []
 
     /// A decoder for the first block of a connection.
     package init() { nghttp2_hd_inflate_new(&self.inflater) }
@@ -65,28 +65,28 @@ package final class TestHPACKDecoder {
 
     /// Decodes a complete header block.
     package func decode(_ block: [UInt8]) throws -> TestHeaderList {
-        var fields = TestHeaderList()
+        var headers = TestHeaderList()
         var rest = block[...]
         while true {
-            var (field, flags) = (nghttp2_nv(), Int32(0))
+            var (header, flags) = (nghttp2_nv(), Int32(0))
             let used = rest.withUnsafeBufferPointer {
-                nghttp2_hd_inflate_hd2(self.inflater, &field, &flags, $0.baseAddress, $0.count, 1)
+                nghttp2_hd_inflate_hd2(self.inflater, &header, &flags, $0.baseAddress, $0.count, 1)
             }
             guard used >= 0 else { throw Failure() }
             rest = rest.dropFirst(used)
             if flags & Int32(NGHTTP2_HD_INFLATE_EMIT.rawValue) != 0 {
-                if field.flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 {
-                    self.secretNames.append(Self.text(field.name, field.namelen))
+                if header.flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 {
+                    self.neverIndexedNames.append(Self.text(header.name, header.namelen))
                 }
-                fields.add(
-                    name: Self.text(field.name, field.namelen),
-                    value: Self.text(field.value, field.valuelen)
+                headers.add(
+                    name: Self.text(header.name, header.namelen),
+                    value: Self.text(header.value, header.valuelen)
                 )
             }
             if flags & Int32(NGHTTP2_HD_INFLATE_FINAL.rawValue) != 0 { break }
         }
         nghttp2_hd_inflate_end_headers(self.inflater)
-        return fields
+        return headers
     }
 
     private static func text(_ bytes: UnsafePointer<UInt8>?, _ count: Int) -> String {

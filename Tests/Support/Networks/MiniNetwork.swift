@@ -7,7 +7,7 @@ package struct GossipTestNetwork {
         var at: Duration
         var order: Int
         var node: Int
-        var what: Action
+        var action: Action
     }
 
     private enum Action {
@@ -28,11 +28,11 @@ package struct GossipTestNetwork {
         /// The in-flight request counts received, by member.
         package var loads: [MemberIdentity: [BackendKey: UInt32]] = [:]
         /// The backend health reports received, by member.
-        package var opinions: [MemberIdentity: [BackendKey: HealthReport]] = [:]
+        package var healthReports: [MemberIdentity: [BackendKey: HealthReport]] = [:]
         /// Whether the node is running.
         package var isUp = true
         /// The node processes nothing until this time.
-        package var isPausedUntil = Duration.zero
+        package var pausedUntil = Duration.zero
         /// Whether the node has reported joining.
         package var isJoined = false
         /// The load that the node reports.
@@ -42,9 +42,9 @@ package struct GossipTestNetwork {
         /// The node's lifecycle effects, in order.
         package var effects: [GossipEffect] = []
         /// The most recently persisted overrides.
-        package var kept: [BackendOverride] = []
+        package var persistedOverrides: [BackendOverride] = []
         /// The added backends in the latest view.
-        package var additions: [BackendOverride] { (view?.decisions ?? []).filter { $0.kind == .addition } }
+        package var additions: [BackendOverride] { (view?.overrides ?? []).filter { $0.kind == .addition } }
         /// The results of the node's network path surveys.
         package var findings: [ConnectivitySurveyResult] = []
         /// The generation of the active timer.
@@ -72,7 +72,7 @@ package struct GossipTestNetwork {
     /// The interval between load reports; nil disables them.
     package var loadInterval: Duration? = .milliseconds(100)
     private var queue: [ScheduledAction] = []
-    private var places: [PeerAddress: [Int]] = [:]
+    private var nodesByAddress: [PeerAddress: [Int]] = [:]
     private var order = 0
     private var random: SeededGenerator
     private let wallStart: UInt64 = 1_700_000_000_000
@@ -101,14 +101,14 @@ package struct GossipTestNetwork {
         let identity = MemberIdentity(name: name, epoch: epoch ?? wall)
         let address = Self.address(place ?? index)
         let machine = GossipMachine(
-            own: identity,
+            local: identity,
             address: address,
-            facts: MemberMetadata(host: name),
+            metadata: MemberMetadata(host: name),
             settings: settings,
             seed: random.next()
         )
         nodes.append(Node(machine: machine, identity: identity, address: address))
-        places[address, default: []].append(index)
+        nodesByAddress[address, default: []].append(index)
         if !restored.isEmpty { deliver(.restored(restored), to: index) }
         deliver(.start(seeds: seeds.map(Self.address)), to: index)
         if let loadInterval { push(at: now + loadInterval * random.fraction(), index, .load) }
@@ -132,30 +132,30 @@ package struct GossipTestNetwork {
     }
 
     /// Runs until a condition holds and returns the elapsed time; nil on timeout.
-    package mutating func run(atMost duration: Duration, until isSo: (GossipTestNetwork) -> Bool) -> Duration? {
+    package mutating func run(atMost duration: Duration, until condition: (GossipTestNetwork) -> Bool) -> Duration? {
         let start = now
         while now - start < duration {
-            if isSo(self) { return now - start }
+            if condition(self) { return now - start }
             run(for: .milliseconds(10))
         }
-        return isSo(self) ? now - start : nil
+        return condition(self) ? now - start : nil
     }
 
     /// Delivers an event now, or when the node's pause ends.
     package mutating func deliver(_ event: GossipEvent, to index: Int) {
         guard nodes[index].isUp else { return }
-        if nodes[index].isPausedUntil > now { return push(at: nodes[index].isPausedUntil, index, .event(event)) }
+        if nodes[index].pausedUntil > now { return push(at: nodes[index].pausedUntil, index, .event(event)) }
         let moment = GossipTime(monotonic: now, wallMilliseconds: wall)
         perform(nodes[index].machine.step(now: moment, event: event), of: index)
     }
 
-    private mutating func perform(_ happening: ScheduledAction) {
-        let index = happening.node
+    private mutating func perform(_ scheduled: ScheduledAction) {
+        let index = scheduled.node
         guard nodes[index].isUp else { return }
-        if nodes[index].isPausedUntil > now {
-            return push(at: nodes[index].isPausedUntil, index, happening.what)
+        if nodes[index].pausedUntil > now {
+            return push(at: nodes[index].pausedUntil, index, scheduled.action)
         }
-        switch happening.what {
+        switch scheduled.action {
         case .event(let event): deliver(event, to: index)
         case .wake(let number): if number == nodes[index].wake { deliver(.timer, to: index) }
         case .load:
@@ -163,13 +163,13 @@ package struct GossipTestNetwork {
             if let loadInterval { push(at: now + loadInterval, index, .load) }
         case .request(let request, let from, let id):
             let moment = GossipTime(monotonic: now, wallMilliseconds: wall)
-            let (answer, effects) = nodes[index].machine.answer(
+            let (response, effects) = nodes[index].machine.respond(
                 now: moment,
                 request: request,
                 sender: nodes[from].identity
             )
             perform(effects, of: index)
-            let event = GossipEvent.exchangeEnded(id: id, answer: answer, sender: nodes[index].identity)
+            let event = GossipEvent.exchangeEnded(id: id, response: response, sender: nodes[index].identity)
             push(at: now + delay(), from, .event(event))
         }
     }
@@ -194,7 +194,7 @@ package struct GossipTestNetwork {
                 if let target = node(at: address), !isTCPBlocked(index, target) {
                     push(at: now + delay(), target, .request(request, from: index, id: id))
                 } else {
-                    let event = GossipEvent.exchangeEnded(id: id, answer: nil, sender: nil)
+                    let event = GossipEvent.exchangeEnded(id: id, response: nil, sender: nil)
                     push(at: now + .seconds(2), index, .event(event))
                 }
             case .wake(let at):
@@ -203,19 +203,19 @@ package struct GossipTestNetwork {
             case .publish(let view): nodes[index].view = view
             case .load(let from, let report):
                 for count in report.counts { nodes[index].loads[from, default: [:]][count.key] = count.inFlight }
-            case .opinions(let from, let opinions):
-                for opinion in opinions { nodes[index].opinions[from, default: [:]][opinion.key] = opinion }
-            case .gone(let identity):
+            case .healthReports(let from, let healthReports):
+                for healthReport in healthReports { nodes[index].healthReports[from, default: [:]][healthReport.key] = healthReport }
+            case .memberGone(let identity):
                 nodes[index].loads[identity] = nil
-                nodes[index].opinions[identity] = nil
-            case .keep(let decisions): nodes[index].kept = decisions
+                nodes[index].healthReports[identity] = nil
+            case .persist(let overrides): nodes[index].persistedOverrides = overrides
             case .joined: nodes[index].isJoined = true
-            case .note(let note): nodes[index].notes.append(note)
+            case .log(let note): nodes[index].notes.append(note)
             case .surveyed(let findings): nodes[index].findings.append(findings)
-            case .nameTaken, .outlived, .alone, .found, .certificateDigest, .certificates: break
+            case .nameConflict, .staleEpoch, .alone, .resolved, .certificateDigest, .certificates: break
             }
             switch effect {
-            case .nameTaken, .outlived, .gone, .joined: nodes[index].effects.append(effect)
+            case .nameConflict, .staleEpoch, .memberGone, .joined: nodes[index].effects.append(effect)
             default: break
             }
         }
@@ -225,20 +225,20 @@ package struct GossipTestNetwork {
     ///
     /// The first becomes its source address.
     package mutating func move(_ index: Int, to addresses: [PeerAddress]) {
-        for place in places.keys { places[place]?.removeAll { $0 == index } }
-        for address in addresses { places[address, default: []].append(index) }
+        for place in nodesByAddress.keys { nodesByAddress[place]?.removeAll { $0 == index } }
+        for address in addresses { nodesByAddress[address, default: []].append(index) }
         if let first = addresses.first { nodes[index].address = first }
     }
 
     private func node(at address: PeerAddress) -> Int? {
-        places[address]?.last { nodes[$0].isUp }
+        nodesByAddress[address]?.last { nodes[$0].isUp }
     }
 
     private mutating func delay() -> Duration { .microseconds(200 + random.below(4_800)) }
 
-    private mutating func push(at: Duration, _ node: Int, _ what: Action) {
+    private mutating func push(at: Duration, _ node: Int, _ action: Action) {
         order += 1
-        queue.append(ScheduledAction(at: at, order: order, node: node, what: what))
+        queue.append(ScheduledAction(at: at, order: order, node: node, action: action))
         var child = queue.count - 1
         while child > 0, isBefore(child, (child - 1) / 2) {
             queue.swapAt(child, (child - 1) / 2)
@@ -276,8 +276,8 @@ extension GossipTestNetwork {
     package var up: [Int] { nodes.indices.filter { nodes[$0].isUp } }
 
     /// Whether every running node sees exactly the running nodes as alive.
-    package var isWhole: Bool {
+    package var isConverged: Bool {
         let names = Set(up.map { nodes[$0].identity })
-        return up.allSatisfy { Set((nodes[$0].view?.living ?? []).map(\.identity)) == names }
+        return up.allSatisfy { Set((nodes[$0].view?.live ?? []).map(\.identity)) == names }
     }
 }

@@ -14,8 +14,8 @@ package enum Release: String, Sendable, CaseIterable {
 
     /// The path of a recorded file.
     package func path(of file: String) -> String {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent()
-        return folder.appending(path: "../../Releases/\(self.rawValue)/\(file)").standardized.path
+        let directory = URL(filePath: #filePath).deletingLastPathComponent()
+        return directory.appending(path: "../../Releases/\(self.rawValue)/\(file)").standardized.path
     }
 
     /// The contents of a recorded file.

@@ -11,7 +11,7 @@ package enum Sample {
         let parser = HeadParser()
         let bytes = Array(text.utf8)
         return try bytes.withUnsafeBytes { raw in
-            let outcome = parser.parseRequest(raw, limits: HeadLimits(headerSize: 65_536, headerFields: 200))
+            let outcome = parser.parseRequest(raw, limits: HeadLimits(headerSize: 65_536, headerCount: 200))
             guard case .complete = outcome else { return nil }
             return try body(parser, raw)
         }
@@ -21,10 +21,10 @@ package enum Sample {
     package static func withRequest<Result>(
         line: String = "GET / HTTP/1.1",
         host: String = "example.com",
-        fields: [String] = [],
+        headers: [String] = [],
         _ body: (HeadParser, UnsafeRawBufferPointer) throws -> Result
     ) rethrows -> Result? {
-        let head = ([line, "Host: \(host)"] + fields).joined(separator: "\r\n") + "\r\n\r\n"
+        let head = ([line, "Host: \(host)"] + headers).joined(separator: "\r\n") + "\r\n\r\n"
         return try self.withRequest(head, body)
     }
 }

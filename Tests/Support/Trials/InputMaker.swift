@@ -46,15 +46,15 @@ package struct FuzzInputGenerator: RandomNumberGenerator {
     package mutating func mutated(_ bytes: [UInt8], changes: Int = 4, pieces: [String] = ["\0"]) -> [UInt8] {
         var bytes = bytes
         for _ in 0...self.below(changes) where !bytes.isEmpty {
-            let place = self.below(bytes.count)
-            let end = min(bytes.count, place + 1 + self.below(12))
+            let offset = self.below(bytes.count)
+            let end = min(bytes.count, offset + 1 + self.below(12))
             switch self.below(9) {
-            case 0: bytes[place] = UInt8(truncatingIfNeeded: self.next())
-            case 1: bytes[place] ^= 1 << UInt8(self.below(8))
-            case 2: bytes.remove(at: place)
-            case 3: bytes.removeSubrange(place..<end)
-            case 4: bytes.insert(contentsOf: bytes[place..<end], at: place)
-            case 5 where self.chance(30): bytes.removeSubrange(place...)
+            case 0: bytes[offset] = UInt8(truncatingIfNeeded: self.next())
+            case 1: bytes[offset] ^= 1 << UInt8(self.below(8))
+            case 2: bytes.remove(at: offset)
+            case 3: bytes.removeSubrange(offset..<end)
+            case 4: bytes.insert(contentsOf: bytes[offset..<end], at: offset)
+            case 5 where self.chance(30): bytes.removeSubrange(offset...)
             default: bytes.insert(contentsOf: self.element(pieces).utf8, at: self.below(bytes.count + 1))
             }
         }
@@ -67,7 +67,7 @@ package struct FuzzInputGenerator: RandomNumberGenerator {
     }
 
     /// Splits bytes into random non-empty chunks, like socket reads.
-    package mutating func pieces(of bytes: [UInt8]) -> [[UInt8]] {
+    package mutating func randomChunks(of bytes: [UInt8]) -> [[UInt8]] {
         let largest = self.element([1, 3, 20, 200])
         var pieces: [[UInt8]] = []
         var start = 0

@@ -14,7 +14,7 @@ enum FuzzSettings {
     static let seed = number("APUS_SEED")
 
     /// Writes a line unbuffered, so that a crash cannot lose it.
-    static func tell(_ line: String) {
+    static func log(_ line: String) {
         let bytes = Array("\(line)\n".utf8)
         _ = write(2, bytes, bytes.count)
     }
@@ -41,8 +41,8 @@ struct CrashSeedReporter {
     /// Records the seed that this thread is about to run.
     func begin(_ seed: UInt64) {
         var rest = seed
-        for place in (self.text.count - 2 - Self.digits..<self.text.count - 2).reversed() {
-            self.text[place] = UInt8(ascii: "0") + UInt8(rest % 10)
+        for index in (self.text.count - 2 - Self.digits..<self.text.count - 2).reversed() {
+            self.text[index] = UInt8(ascii: "0") + UInt8(rest % 10)
             rest /= 10
         }
         pthread_setspecific(Self.key, self.text.baseAddress)

@@ -10,7 +10,7 @@
 ///   - function: The test's function, for messages.
 ///   - property: Generates and checks one input. Use `try #require` to stop at the first failure.
 /// - Throws: ``FailedTrial`` with the first failing seed.
-package func tryInputs(
+package func checkProperty(
     _ count: UInt64,
     file: String = #fileID,
     function: String = #function,
@@ -19,11 +19,11 @@ package func tryInputs(
     let name = "\(file) \(function)"
     let note = CrashSeedReporter(name)
     func attempt(_ seed: UInt64) async throws {
-        var maker = FuzzInputGenerator(seed: seed)
+        var generator = FuzzInputGenerator(seed: seed)
         note.begin(seed)
         defer { note.end() }
         do {
-            try await property(&maker)
+            try await property(&generator)
         } catch {
             throw FuzzFailure(name: name, seed: seed, reason: "\(error)".prefix(200))
         }
@@ -38,7 +38,7 @@ package func tryInputs(
     // Start far from the seeds of normal runs.
     var seed = UInt64.random(in: 1 << 32...1 << 62)
     var (tried, slowest, slowestSeed) = (0, Duration.zero, seed)
-    var (before, turn) = (start, start)
+    var (before, lastYield) = (start, start)
     while before - start < time {
         try await attempt(seed)
         let now = clock.now
@@ -47,12 +47,12 @@ package func tryInputs(
         tried += 1
         before = now
         // Yield periodically, because other long tests share the threads.
-        guard now - turn > .milliseconds(20) else { continue }
+        guard now - lastYield > .milliseconds(20) else { continue }
         await Task.yield()
-        turn = clock.now
-        before = turn
+        lastYield = clock.now
+        before = lastYield
     }
-    FuzzSettings.tell(
+    FuzzSettings.log(
         "\(name): \(tried) inputs in \(before - start); the slowest took \(slowest), seed \(slowestSeed)"
     )
 }

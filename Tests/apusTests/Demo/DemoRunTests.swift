@@ -37,7 +37,7 @@ struct DemoRunTests {
     }
 
     @Test("the printed URL serves the dashboard")
-    func page() throws {
+    func dashboardURL() throws {
         let demo = try RunningDemo([])
         try demo.awaitLine(with: "clients send", within: .seconds(60))
         let lines = demo.lines.compactMap {

@@ -42,8 +42,8 @@ final class RunningDemo {
         let count = readlink("/proc/self/exe", &path, path.count)
         try #require(count > 0)
         let own = String(decoding: path[..<count], as: UTF8.self)
-        let folders = own.split(separator: "/", omittingEmptySubsequences: false).dropLast()
-        let program = folders.joined(separator: "/") + "/apus"
+        let directories = own.split(separator: "/", omittingEmptySubsequences: false).dropLast()
+        let program = directories.joined(separator: "/") + "/apus"
         try #require(access(program, X_OK) == 0, "\(program) is not there: build it first")
         return program
     }

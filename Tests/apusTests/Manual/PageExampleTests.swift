@@ -52,7 +52,7 @@ struct PageExampleTests {
             try Configuration.load(
                 yaml: example.text,
                 file: example.page,
-                surroundings: SecretFiles(),
+                environment: SecretFiles(),
                 checkRegex: { _ in nil }
             )
         }

@@ -16,15 +16,15 @@ struct ReleasedWordsTests {
 
     @Test("every released interface still exists, and apus(1) lists every metric")
     func words() throws {
-        guard let folder = PrivateDirectory() else {
+        guard let directory = PrivateDirectory() else {
             Issue.record("cannot create a temporary directory")
             return
         }
-        defer { _ = PrivateDirectory.remove("\(folder.path)/kept") }
+        defer { _ = PrivateDirectory.remove("\(directory.path)/kept") }
         let recorder = Manual.root.appending(path: "Integration/support/recorder/record.py").path
-        try #require(try run("python3", recorder, RunningDemo.program(), folder.path) == 0)
+        try #require(try run("python3", recorder, RunningDemo.program(), directory.path) == 0)
         for file in ["access-log.txt", "answers.txt", "commands.txt", "metrics.txt"] {
-            let text = try String(contentsOfFile: "\(folder.path)/\(file)", encoding: .utf8)
+            let text = try String(contentsOfFile: "\(directory.path)/\(file)", encoding: .utf8)
             var today = Self.words(of: text.split(separator: "\n").map(String.init))
             if file == "commands.txt" {
                 // The recorder lists primary names only. A released command also counts as present through an alias.

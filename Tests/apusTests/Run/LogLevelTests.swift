@@ -11,8 +11,8 @@ struct LogLevelTests {
 
     @Test("a reload changes the log level")
     func reload() throws {
-        guard let folder = PrivateDirectory() else { throw NoDirectory() }
-        let (file, socket) = ("\(folder.path)/apus.yaml", "unix:\(folder.path)/admin")
+        guard let directory = PrivateDirectory() else { throw NoDirectory() }
+        let (file, socket) = ("\(directory.path)/apus.yaml", "unix:\(directory.path)/admin")
         func write(_ level: String) throws {
             let yaml = """
                 node: {name: one, threads: 1}

@@ -56,16 +56,16 @@ struct StartupAndShutdownTests {
 
     private struct NoDirectory: Error {}
 
-    private static func folder() throws -> PrivateDirectory {
-        guard let folder = PrivateDirectory() else { throw NoDirectory() }
-        return folder
+    private static func directory() throws -> PrivateDirectory {
+        guard let directory = PrivateDirectory() else { throw NoDirectory() }
+        return directory
     }
 
     /// A configuration with ephemeral ports, except for one that is in use.
-    private func configuration(_ folder: String, taken: (key: String, port: Int)? = nil) -> String {
+    private func configuration(_ directory: String, taken: (key: String, port: Int)? = nil) -> String {
         func address(_ key: String) -> String { "127.0.0.1:\(taken?.key == key ? taken?.port ?? 0 : 0)" }
         return """
-            node: {name: one, threads: 1, state_directory: \(folder)}
+            node: {name: one, threads: 1, state_directory: \(directory)}
             cluster: {insecure: true, address: "\(address("cluster"))"}
             health: {address: "\(address("health"))"}
             admin: {address: "\(address("admin"))"}
@@ -81,13 +81,13 @@ struct StartupAndShutdownTests {
         arguments: ["cluster", "health", "admin", "metrics", "listeners.web"]
     )
     func takenAddress(key: String) throws {
-        let folder = try Self.folder()
+        let directory = try Self.directory()
         let taken = try Socket()
-        let manager = try Socket(notifications: "\(folder.path)/notify")
-        let file = "\(folder.path)/apus.yaml"
-        try self.configuration(folder.path, taken: (key, taken.port))
+        let manager = try Socket(notifications: "\(directory.path)/notify")
+        let file = "\(directory.path)/apus.yaml"
+        try self.configuration(directory.path, taken: (key, taken.port))
             .write(toFile: file, atomically: false, encoding: .utf8)
-        let program = try RunningProgram(["run", file], environment: ["NOTIFY_SOCKET=\(folder.path)/notify"])
+        let program = try RunningProgram(["run", file], environment: ["NOTIFY_SOCKET=\(directory.path)/notify"])
         #expect(program.untilEnded() == 1)
         #expect(program.lines.count == 1)
         #expect(program.lines.first?.hasPrefix("apus: \(key): cannot listen on 127.0.0.1:\(taken.port): ") == true)
@@ -96,11 +96,11 @@ struct StartupAndShutdownTests {
 
     @Test("a second Ctrl-C stops a draining node immediately")
     func secondInterrupt() throws {
-        let folder = try Self.folder()
-        let manager = try Socket(notifications: "\(folder.path)/notify")
-        let file = "\(folder.path)/apus.yaml"
-        try self.configuration(folder.path).write(toFile: file, atomically: false, encoding: .utf8)
-        let program = try RunningProgram(["run", file], environment: ["NOTIFY_SOCKET=\(folder.path)/notify"])
+        let directory = try Self.directory()
+        let manager = try Socket(notifications: "\(directory.path)/notify")
+        let file = "\(directory.path)/apus.yaml"
+        try self.configuration(directory.path).write(toFile: file, atomically: false, encoding: .utf8)
+        let program = try RunningProgram(["run", file], environment: ["NOTIFY_SOCKET=\(directory.path)/notify"])
         try program.untilLine(with: "started")
         program.send(SIGINT)
         try program.untilLine(with: "draining")

@@ -21,13 +21,13 @@ struct DatagramMetrics: Sendable {
     /// Datagrams received from clients.
     var requests = Flow()
     /// Datagrams received from backends.
-    var answers = Flow()
+    var responses = Flow()
     /// Dropped datagrams, indexed by ``DatagramLoss``; allocated lazily.
     private var losses: [UInt64] = []
     /// Finished sessions, indexed by ``SessionEnd``; allocated lazily.
     private var ends: [UInt64] = []
 
-    mutating func lose(_ count: Int, _ loss: DatagramDropReason) {
+    mutating func countDropped(_ count: Int, _ loss: DatagramDropReason) {
         Self.add(UInt64(count), at: Int(loss.rawValue), to: &self.losses, count: DatagramDropReason.allCases.count)
     }
 
@@ -37,7 +37,7 @@ struct DatagramMetrics: Sendable {
 
     mutating func merge(_ other: DatagramMetrics) {
         self.requests.merge(other.requests)
-        self.answers.merge(other.answers)
+        self.responses.merge(other.responses)
         for (index, count) in other.losses.enumerated() {
             Self.add(count, at: index, to: &self.losses, count: other.losses.count)
         }
@@ -48,8 +48,8 @@ struct DatagramMetrics: Sendable {
 
     var report: ListenerReport.Datagrams {
         var report = ListenerReport.Datagrams()
-        report.passed = ["in": Int(clamping: self.requests.datagrams), "out": Int(clamping: self.answers.datagrams)]
-        report.bytes = ["in": Int(clamping: self.requests.bytes), "out": Int(clamping: self.answers.bytes)]
+        report.passed = ["in": Int(clamping: self.requests.datagrams), "out": Int(clamping: self.responses.datagrams)]
+        report.bytes = ["in": Int(clamping: self.requests.bytes), "out": Int(clamping: self.responses.bytes)]
         report.losses = self.losses.named(DatagramDropReason.allCases.map(\.name))
         report.ends = self.ends.named(UDPSessionEndReason.allCases.map(\.name))
         return report

@@ -10,20 +10,20 @@ struct UnverifiedSessionQueue {
     private unowned(unsafe) var last: DatagramSession?
 
     mutating func append(_ session: DatagramSession) {
-        session.isNewcomer = true
-        session.newcomerBefore = self.last
-        if let last = self.last { last.newcomerAfter = session } else { self.first = session }
+        session.isUnverified = true
+        session.previousUnverified = self.last
+        if let last = self.last { last.nextUnverified = session } else { self.first = session }
         self.last = session
     }
 
     /// Removes a session if it is in the queue.
     mutating func remove(_ session: DatagramSession) {
-        guard session.isNewcomer else { return }
-        session.isNewcomer = false
-        let (before, after) = (session.newcomerBefore, session.newcomerAfter)
-        session.newcomerBefore = nil
-        session.newcomerAfter = nil
-        if let before { before.newcomerAfter = after } else { self.first = after }
-        if let after { after.newcomerBefore = before } else { self.last = before }
+        guard session.isUnverified else { return }
+        session.isUnverified = false
+        let (before, after) = (session.previousUnverified, session.nextUnverified)
+        session.previousUnverified = nil
+        session.nextUnverified = nil
+        if let before { before.nextUnverified = after } else { self.first = after }
+        if let after { after.previousUnverified = before } else { self.last = before }
     }
 }

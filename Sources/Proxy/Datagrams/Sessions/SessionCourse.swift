@@ -1,41 +1,41 @@
 /// Counts a UDP session's datagrams and derives its state from them, without I/O.
 struct UDPSessionProgress {
     /// Nanoseconds without a response after which a backend counts as silent.
-    private static let silence: UInt64 = 3_000_000_000
+    private static let silenceThreshold: UInt64 = 3_000_000_000
 
     /// The number of responses expected per client datagram, or nil if unknown.
     private let responses: Int?
-    private(set) var requests = 0
-    private(set) var answers = 0
+    private(set) var requestCount = 0
+    private(set) var responseCount = 0
     /// Whether the client has sent again after a response, which shows that its address is not spoofed.
-    private(set) var isProven = false
+    private(set) var isVerified = false
     /// When the client sent the oldest datagram that the current backend has not responded to, if any.
-    private var waitsSince: UInt64?
+    private var waitingSince: UInt64?
 
     init(responses: Int?) {
         self.responses = responses
     }
 
     mutating func clientSent(_ count: Int, now: UInt64) {
-        if self.waitsSince == nil { self.waitsSince = now }
-        if self.answers > 0 { self.isProven = true }
-        self.requests &+= count
+        if self.waitingSince == nil { self.waitingSince = now }
+        if self.responseCount > 0 { self.isVerified = true }
+        self.requestCount &+= count
     }
 
     mutating func backendSent(_ count: Int) {
-        self.waitsSince = nil
-        self.answers &+= count
+        self.waitingSince = nil
+        self.responseCount &+= count
     }
 
     /// Resets the silence timer when the session changes backend.
-    mutating func leftBackend() { self.waitsSince = nil }
+    mutating func leftBackend() { self.waitingSince = nil }
 
     /// Whether the backend has not responded for a while, which is normal for one-way traffic such as logs.
-    func isBackendSilent(now: UInt64) -> Bool { self.waitsSince.map { now >= $0 &+ Self.silence } ?? false }
+    func isBackendSilent(now: UInt64) -> Bool { self.waitingSince.map { now >= $0 &+ Self.silenceThreshold } ?? false }
 
     /// Whether all expected responses have arrived.
-    var isOver: Bool { self.missing == 0 }
+    var isComplete: Bool { self.outstandingResponses == 0 }
 
     /// The number of responses still expected, or nil if unknown.
-    var missing: Int? { self.responses.map { max(0, self.requests &* $0 &- self.answers) } }
+    var outstandingResponses: Int? { self.responses.map { max(0, self.requestCount &* $0 &- self.responseCount) } }
 }

@@ -14,7 +14,7 @@ struct UDPSessionLogRecord {
     /// Traffic received from the client.
     var requests: (datagrams: Int, bytes: UInt64)
     /// Traffic received from the backend.
-    var answers: (datagrams: Int, bytes: UInt64)
+    var responses: (datagrams: Int, bytes: UInt64)
     var nanoseconds: UInt64
 }
 
@@ -30,8 +30,8 @@ extension LoopAccessLog {
                 backend: record.backend,
                 end: record.end,
                 retries: record.retries,
-                bytes: (record.requests.bytes, record.answers.bytes),
-                datagrams: (record.requests.datagrams, record.answers.datagrams),
+                bytes: (record.requests.bytes, record.responses.bytes),
+                datagrams: (record.requests.datagrams, record.responses.datagrams),
                 total: record.nanoseconds
             )
         )
@@ -44,20 +44,20 @@ extension LoopAccessLog {
         }
         line.writeStaticString("\",\"reason\":\"")
         line.writeStaticString(record.end.name)
-        line.write(room: 256) { pen in
-            pen.write("\",\"retries\":")
-            pen.write(UInt64(record.retries))
-            pen.write(",\"datagrams_in\":")
-            pen.write(UInt64(record.requests.datagrams))
-            pen.write(",\"bytes_in\":")
-            pen.write(record.requests.bytes)
-            pen.write(",\"datagrams_out\":")
-            pen.write(UInt64(record.answers.datagrams))
-            pen.write(",\"bytes_out\":")
-            pen.write(record.answers.bytes)
-            pen.write(",\"total_ms\":")
-            pen.write(milliseconds: record.nanoseconds)
-            pen.write("}\n")
+        line.write(maxLength: 256) { writer in
+            writer.write("\",\"retries\":")
+            writer.write(UInt64(record.retries))
+            writer.write(",\"datagrams_in\":")
+            writer.write(UInt64(record.requests.datagrams))
+            writer.write(",\"bytes_in\":")
+            writer.write(record.requests.bytes)
+            writer.write(",\"datagrams_out\":")
+            writer.write(UInt64(record.responses.datagrams))
+            writer.write(",\"bytes_out\":")
+            writer.write(record.responses.bytes)
+            writer.write(",\"total_ms\":")
+            writer.write(milliseconds: record.nanoseconds)
+            writer.write("}\n")
         }
         self.append(line)
     }

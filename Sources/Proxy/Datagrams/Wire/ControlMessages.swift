@@ -14,7 +14,7 @@ struct ControlMessages {
     /// The segment size if the kernel coalesced several datagrams (UDP GRO), or 0 for a single datagram.
     private(set) var segmentSize = 0
     /// The ECN field of the IP header (RFC 3168), where the socket reports it.
-    private(set) var congestion: UInt8 = 0
+    private(set) var ecn: UInt8 = 0
 
     /// Parses received control messages.
     init(_ bytes: UnsafeRawPointer, count: Int) {
@@ -40,9 +40,9 @@ struct ControlMessages {
         case (CInt(IPPROTO_UDP), CLINUX_UDP_GRO) where count >= 4:
             self.segmentSize = Int(data.loadUnaligned(as: CInt.self))
         case (CInt(IPPROTO_IP), IP_TOS) where count >= 1:
-            self.congestion = data.load(as: UInt8.self) & 3
+            self.ecn = data.load(as: UInt8.self) & 3
         case (CInt(IPPROTO_IPV6), IPV6_TCLASS) where count >= 4:
-            self.congestion = UInt8(data.loadUnaligned(as: CInt.self) & 3)
+            self.ecn = UInt8(data.loadUnaligned(as: CInt.self) & 3)
         default:
             break
         }
@@ -54,10 +54,10 @@ struct ControlMessages {
     static let segmentSpace = space(headerSize + 2)
 
     /// Writes the source address, and returns the number of bytes used.
-    static func write(local: LocalAddress, isIPv6: Bool, to place: UnsafeMutableRawPointer) -> Int {
+    static func write(local: LocalAddress, isIPv6: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
         let size = isIPv6 ? 20 : 12
         let (level, type) = isIPv6 ? (CInt(IPPROTO_IPV6), IPV6_PKTINFO) : (CInt(IPPROTO_IP), IP_PKTINFO)
-        let data = Self.begin(level: level, type: type, size: size, at: place)
+        let data = Self.begin(level: level, type: type, size: size, at: pointer)
         // The interface stays 0, so that the routing table decides.
         data.initializeMemory(as: UInt8.self, repeating: 0, count: size)
         if isIPv6 { local.write(to: data, count: 16) } else { local.write(to: data + 4, count: 4) }
@@ -65,15 +65,15 @@ struct ControlMessages {
     }
 
     /// Writes the ECN field, and returns the number of bytes used.
-    static func write(congestion: UInt8, toIPv4: Bool, to place: UnsafeMutableRawPointer) -> Int {
+    static func write(ecn: UInt8, toIPv4: Bool, to pointer: UnsafeMutableRawPointer) -> Int {
         let (level, type) = toIPv4 ? (CInt(IPPROTO_IP), IP_TOS) : (CInt(IPPROTO_IPV6), IPV6_TCLASS)
-        Self.begin(level: level, type: type, size: 4, at: place).storeBytes(of: CInt(congestion), as: CInt.self)
+        Self.begin(level: level, type: type, size: 4, at: pointer).storeBytes(of: CInt(ecn), as: CInt.self)
         return Self.space(Self.headerSize + 4)
     }
 
     /// Writes the UDP GSO segment size, and returns the number of bytes used.
-    static func write(segmentSize: Int, to place: UnsafeMutableRawPointer) -> Int {
-        let data = Self.begin(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, size: 2, at: place)
+    static func write(segmentSize: Int, to pointer: UnsafeMutableRawPointer) -> Int {
+        let data = Self.begin(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, size: 2, at: pointer)
         data.storeBytes(of: UInt16(truncatingIfNeeded: segmentSize), as: UInt16.self)
         return Self.segmentSpace
     }
@@ -82,12 +82,12 @@ struct ControlMessages {
         level: CInt,
         type: CInt,
         size: Int,
-        at place: UnsafeMutableRawPointer
+        at pointer: UnsafeMutableRawPointer
     ) -> UnsafeMutableRawPointer {
-        place.storeBytes(of: Self.headerSize + size, as: Int.self)
-        place.storeBytes(of: level, toByteOffset: MemoryLayout<Int>.size, as: CInt.self)
-        place.storeBytes(of: type, toByteOffset: MemoryLayout<Int>.size + 4, as: CInt.self)
-        return place + Self.headerSize
+        pointer.storeBytes(of: Self.headerSize + size, as: Int.self)
+        pointer.storeBytes(of: level, toByteOffset: MemoryLayout<Int>.size, as: CInt.self)
+        pointer.storeBytes(of: type, toByteOffset: MemoryLayout<Int>.size + 4, as: CInt.self)
+        return pointer + Self.headerSize
     }
 
     /// Returns the length with padding, like `CMSG_ALIGN`.

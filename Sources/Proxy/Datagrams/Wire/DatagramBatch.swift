@@ -9,7 +9,7 @@ struct DatagramReplySocket {
     let socket: CInt
     let isIPv6: Bool
     /// Called with the number of datagrams that could not be sent.
-    let lost: (_ count: Int) -> Void
+    let onDropped: (_ count: Int) -> Void
 }
 
 /// The contents of one slot: a datagram, or several coalesced by UDP GRO.
@@ -42,7 +42,7 @@ final class DatagramBatch {
     }
 
     private let headers = UnsafeMutablePointer<clinux_datagram>.allocate(capacity: DatagramBatch.slotCount)
-    private let pieces = UnsafeMutablePointer<clinux_bytes>.allocate(capacity: DatagramBatch.slotCount)
+    private let iovecs = UnsafeMutablePointer<clinux_bytes>.allocate(capacity: DatagramBatch.slotCount)
     private let names = UnsafeMutableRawPointer.allocate(
         byteCount: DatagramBatch.slotCount * RawSocketAddress.size,
         alignment: 32
@@ -56,25 +56,25 @@ final class DatagramBatch {
         alignment: 4_096
     )
     /// The data to send from each slot.
-    private var leaving = [ReceivedDatagrams](
+    private var outgoing = [ReceivedDatagrams](
         repeating: ReceivedDatagrams(bytes: 0, segmentSize: 0),
         count: DatagramBatch.slotCount
     )
     /// The number of leading slots that hold unsent responses.
     ///
     /// The rest are free for receiving.
-    private var waiting = 0
-    private var outlet: DatagramReplySocket?
+    private var pendingCount = 0
+    private var replySocket: DatagramReplySocket?
 
     init() {
         self.headers.initialize(repeating: clinux_datagram(), count: Self.slotCount)
-        self.pieces.initialize(repeating: clinux_bytes(), count: Self.slotCount)
-        self.makeReady(0..<Self.slotCount)
+        self.iovecs.initialize(repeating: clinux_bytes(), count: Self.slotCount)
+        self.reset(0..<Self.slotCount)
     }
 
     deinit {
         self.headers.deallocate()
-        self.pieces.deallocate()
+        self.iovecs.deallocate()
         self.names.deallocate()
         self.controls.deallocate()
         self.bytes.deallocate()
@@ -93,26 +93,26 @@ final class DatagramBatch {
     /// Receives up to `limit` backend datagrams.
     ///
     /// The caller must pass each slot to `enqueueResponse`.
-    func receiveAnswers(from socket: CInt, atMost limit: Int, for outlet: DatagramReplySocket) -> Received {
-        self.makeRoom(for: outlet)
+    func receiveResponses(from socket: CInt, atMost limit: Int, for replySocket: DatagramReplySocket) -> Received {
+        self.makeRoom(for: replySocket)
         return self.receive(from: socket, atMost: limit)
     }
 
     /// Returns a slot for a locally generated datagram.
     ///
     /// The caller must pass it to `enqueueResponse`.
-    func freeSlot(for outlet: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
-        self.makeRoom(for: outlet)
-        return (self.waiting, self.bytes + self.waiting * Self.slotSize)
+    func freeSlot(for replySocket: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
+        self.makeRoom(for: replySocket)
+        return (self.pendingCount, self.bytes + self.pendingCount * Self.slotSize)
     }
 
-    private func makeRoom(for outlet: DatagramReplySocket) {
-        if self.waiting == Self.slotCount || self.outlet?.socket != outlet.socket { self.flush() }
-        self.outlet = outlet
+    private func makeRoom(for replySocket: DatagramReplySocket) {
+        if self.pendingCount == Self.slotCount || self.replySocket?.socket != replySocket.socket { self.flush() }
+        self.replySocket = replySocket
     }
 
     private func receive(from socket: CInt, atMost limit: Int) -> Received {
-        let first = self.waiting
+        let first = self.pendingCount
         let room = UInt32(min(limit, Self.slotCount - first))
         let count = clinux_receive(socket, self.headers + first, room, CInt(MSG_DONTWAIT), nil)
         return count < 0 ? .failure(errno) : .datagrams(first..<first + Int(count))
@@ -122,16 +122,16 @@ final class DatagramBatch {
         RawSocketAddress(self.names + slot * RawSocketAddress.size, count: Int(self.headers[slot].message.name_length))
     }
 
-    func remarks(_ slot: Int) -> ControlMessages {
+    func controlMessages(_ slot: Int) -> ControlMessages {
         ControlMessages(
             self.controls + slot * ControlMessages.size,
             count: Int(self.headers[slot].message.control_length)
         )
     }
 
-    func arrival(_ slot: Int, _ remarks: ControlMessages) -> ReceivedDatagrams {
+    func received(_ slot: Int, _ controlMessages: ControlMessages) -> ReceivedDatagrams {
         let bytes = Int(self.headers[slot].length)
-        return ReceivedDatagrams(bytes: bytes, segmentSize: remarks.segmentSize < bytes ? remarks.segmentSize : 0)
+        return ReceivedDatagrams(bytes: bytes, segmentSize: controlMessages.segmentSize < bytes ? controlMessages.segmentSize : 0)
     }
 
     /// The bytes in a slot.
@@ -139,13 +139,13 @@ final class DatagramBatch {
         UnsafeRawBufferPointer(start: self.bytes + slot * Self.slotSize, count: arrival.bytes)
     }
 
-    func makeReady(_ slots: Range<Int>) {
+    func reset(_ slots: Range<Int>) {
         for slot in slots {
-            self.pieces[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(Self.slotSize))
+            self.iovecs[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(Self.slotSize))
             self.headers[slot].message = clinux_message(
                 name: self.names + slot * RawSocketAddress.size,
                 name_length: UInt32(RawSocketAddress.size),
-                pieces: self.pieces + slot,
+                pieces: self.iovecs + slot,
                 piece_count: 1,
                 control: self.controls + slot * ControlMessages.size,
                 control_length: UInt(ControlMessages.size),
@@ -165,51 +165,51 @@ final class DatagramBatch {
         self.headers[slot].message.name = nil
         self.headers[slot].message.name_length = 0
         self.prepare(slot, arrival, control: 0)
-        return self.sendAlone(slot, by: socket)
+        return self.sendSingle(slot, by: socket)
     }
 
     /// Queues a slot to be sent to a client with the rest of this event loop iteration's datagrams.
-    func answer(_ slot: Int, _ arrival: ReceivedDatagrams, to path: DatagramPath, congestion: UInt8 = 0) {
+    func enqueueResponse(_ slot: Int, _ arrival: ReceivedDatagrams, to path: DatagramPath, ecn: UInt8 = 0) {
         var control = 0
         if path.local != LocalAddress() {
             control = ControlMessages.write(
                 local: path.local,
-                isIPv6: self.outlet?.isIPv6 ?? false,
+                isIPv6: self.replySocket?.isIPv6 ?? false,
                 to: self.controls + slot * ControlMessages.size
             )
         }
-        if congestion != 0 {
-            let place = self.controls + slot * ControlMessages.size + control
+        if ecn != 0 {
+            let pointer = self.controls + slot * ControlMessages.size + control
             control += ControlMessages.write(
-                congestion: congestion,
+                ecn: ecn,
                 toIPv4: path.client.address?.isIPv4 == true,
-                to: place
+                to: pointer
             )
         }
         self.headers[slot].message.name_length = path.client.write(to: self.names + slot * RawSocketAddress.size)
         self.prepare(slot, arrival, control: control)
-        self.waiting = slot + 1
+        self.pendingCount = slot + 1
     }
 
     /// Sends all queued datagrams.
     func flush() {
-        guard self.waiting > 0, let outlet = self.outlet else { return }
+        guard self.pendingCount > 0, let replySocket = self.replySocket else { return }
         var next = 0
-        while next < self.waiting {
-            let count = UInt32(self.waiting - next)
-            let sent = clinux_send(outlet.socket, self.headers + next, count, Self.flags)
+        while next < self.pendingCount {
+            let count = UInt32(self.pendingCount - next)
+            let sent = clinux_send(replySocket.socket, self.headers + next, count, Self.flags)
             if sent > 0 {
                 next += Int(sent)
                 continue
             }
             // The error belongs to the first unsent datagram.
-            if self.sendAlone(next, by: outlet.socket) != 0 {
-                outlet.lost(self.leaving[next].count)
+            if self.sendSingle(next, by: replySocket.socket) != 0 {
+                replySocket.onDropped(self.outgoing[next].count)
             }
             next += 1
         }
-        self.makeReady(0..<self.waiting)
-        self.waiting = 0
+        self.reset(0..<self.pendingCount)
+        self.pendingCount = 0
     }
 
     /// Sets a slot's length and segment size.
@@ -218,13 +218,13 @@ final class DatagramBatch {
     private func prepare(_ slot: Int, _ arrival: ReceivedDatagrams, control: Int) {
         var control = control
         if arrival.segmentSize > 0 {
-            let place = self.controls + slot * ControlMessages.size + control
-            control += ControlMessages.write(segmentSize: arrival.segmentSize, to: place)
+            let pointer = self.controls + slot * ControlMessages.size + control
+            control += ControlMessages.write(segmentSize: arrival.segmentSize, to: pointer)
         }
         self.headers[slot].message.control_length = UInt(control)
         // Restore the full range, since an earlier attempt may have sent it segment by segment.
-        self.pieces[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(arrival.bytes))
-        self.leaving[slot] = arrival
+        self.iovecs[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(arrival.bytes))
+        self.outgoing[slot] = arrival
     }
 
     /// Sends one slot, falling back to one call per datagram if GSO fails.
@@ -232,16 +232,16 @@ final class DatagramBatch {
     /// GSO fails if the device does not support it or the segments exceed the path MTU.
     ///
     /// Returns ECONNREFUSED only if nothing was sent, so the caller can resend the whole slot to another backend.
-    private func sendAlone(_ slot: Int, by socket: CInt) -> CInt {
+    private func sendSingle(_ slot: Int, by socket: CInt) -> CInt {
         guard clinux_send(socket, self.headers + slot, 1, Self.flags) < 1 else { return 0 }
-        let (code, arrival) = (errno, self.leaving[slot])
+        let (code, arrival) = (errno, self.outgoing[slot])
         guard arrival.segmentSize > 0, [EIO, EINVAL, EMSGSIZE].contains(code) else { return code }
         // The segment size is the last of the control messages.
         self.headers[slot].message.control_length -= UInt(ControlMessages.segmentSpace)
         var failure: CInt = 0
         for offset in stride(from: 0, to: arrival.bytes, by: arrival.segmentSize) {
             let count = min(arrival.segmentSize, arrival.bytes - offset)
-            self.pieces[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize + offset, count: UInt(count))
+            self.iovecs[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize + offset, count: UInt(count))
             if clinux_send(socket, self.headers + slot, 1, Self.flags) == 1 { continue }
             guard errno == ECONNREFUSED else {
                 failure = errno

@@ -18,7 +18,7 @@ struct LocalAddress: Hashable, BitwiseCopyable {
     }
 
     /// Returns this address with the socket's port, or the socket's address if this one is empty.
-    func place(of socket: SocketAddress) -> ProxyProtocolHeader.AddressAndPort? {
+    func endpoint(of socket: SocketAddress) -> ProxyProtocolHeader.AddressAndPort? {
         guard self != LocalAddress() else { return ProxyProtocolHeader.AddressAndPort(socket) }
         let count = socket.protocol == .inet6 ? 16 : 4
         let address = withUnsafeBytes(of: self) { IPAddress(bytes: UnsafeRawBufferPointer(rebasing: $0[..<count])) }
@@ -26,9 +26,9 @@ struct LocalAddress: Hashable, BitwiseCopyable {
     }
 
     /// Writes the first `count` bytes, at most 16.
-    func write(to place: UnsafeMutableRawPointer, count: Int) {
+    func write(to pointer: UnsafeMutableRawPointer, count: Int) {
         withUnsafeBytes(of: self) { own in
-            UnsafeMutableRawBufferPointer(start: place, count: count)
+            UnsafeMutableRawBufferPointer(start: pointer, count: count)
                 .copyMemory(from: UnsafeRawBufferPointer(rebasing: own[..<count]))
         }
     }

@@ -16,7 +16,7 @@ enum DatagramSocket {
     }
 
     /// The requested socket buffer size, which the kernel caps at net.core.rmem_max.
-    private static let queueSize: CInt = 4 << 20
+    private static let socketBufferSize: CInt = 4 << 20
 
     // MARK: Client side
 
@@ -41,11 +41,11 @@ enum DatagramSocket {
             // The socket cannot connect to itself until the host has the address, so use an unbound placeholder.
             close(socket)
             var free = ListeningSocket(descriptor: self.make(wanted), localAddress: wanted, unlinkPath: nil)
-            free.isAhead = true
+            free.isFreeBound = true
             return free
         }
         self.set(SO_REUSEPORT, to: 1, on: socket)
-        guard let address = ListeningSocket.boundAddress(of: socket), self.withdraw(socket) else {
+        guard let address = ListeningSocket.boundAddress(of: socket), self.stopReceiving(socket) else {
             let failure = ListeningSocket.Failure(address: endpoint.text, call: "connect", errno: errno)
             close(socket)
             throw failure
@@ -58,7 +58,7 @@ enum DatagramSocket {
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress) throws -> CInt {
         let (socket, _) = try self.bind(address, isShared: true)
-        self.set(SO_RCVBUF, to: self.queueSize, on: socket)
+        self.set(SO_RCVBUF, to: self.socketBufferSize, on: socket)
         return socket
     }
 
@@ -68,9 +68,9 @@ enum DatagramSocket {
     /// Configures a socket for QUIC: large buffers, ECN, and path MTU probing by the application.
     static func prepareForQUIC(_ socket: CInt, at address: SocketAddress) {
         let (isIPv6, version4, version6) = (address.protocol == .inet6, CInt(IPPROTO_IP), CInt(IPPROTO_IPV6))
-        if address.isUnspecified { self.tellLocalAddress(socket, isIPv6: isIPv6) }
-        self.joinDatagrams(socket)
-        for option in [SO_RCVBUF, SO_SNDBUF] { self.set(option, to: self.queueSize, on: socket) }
+        if address.isUnspecified { self.enablePacketInfo(socket, isIPv6: isIPv6) }
+        self.enableGRO(socket)
+        for option in [SO_RCVBUF, SO_SNDBUF] { self.set(option, to: self.socketBufferSize, on: socket) }
         // An IPv6 socket also serves IPv4 clients.
         self.set(IP_RECVTOS, to: 1, level: version4, on: socket)
         self.set(IP_MTU_DISCOVER, to: IP_PMTUDISC_PROBE, level: version4, on: socket)
@@ -87,7 +87,7 @@ enum DatagramSocket {
         guard socket >= 0 else { return nil }
         if source.protocol == host.protocol { _ = source.withSockAddr { Glibc.bind(socket, $0, socklen_t($1)) } }
         self.set(SO_RCVBUF, to: 0, on: socket)
-        self.set(SO_SNDBUF, to: self.queueSize, on: socket)
+        self.set(SO_SNDBUF, to: self.socketBufferSize, on: socket)
         return socket
     }
 
@@ -99,7 +99,7 @@ enum DatagramSocket {
         // `[::]` takes IPv4 too, whatever the host's net.ipv6.bindv6only is.
         if case .v6 = address { self.set(IPV6_V6ONLY, to: 0, level: CInt(IPPROTO_IPV6), on: socket) }
         var isAhead = false
-        guard ListeningSocket.bind(socket, to: address, isAhead: &isAhead) == 0 else {
+        guard ListeningSocket.bind(socket, to: address, isFreeBound: &isAhead) == 0 else {
             let failure = ListeningSocket.Failure(address: text, call: "bind", errno: errno)
             close(socket)
             throw failure
@@ -108,7 +108,7 @@ enum DatagramSocket {
     }
 
     /// Makes a socket report each datagram's destination address.
-    static func tellLocalAddress(_ socket: CInt, isIPv6: Bool) {
+    static func enablePacketInfo(_ socket: CInt, isIPv6: Bool) {
         if isIPv6 {
             self.set(IPV6_RECVPKTINFO, to: 1, level: CInt(IPPROTO_IPV6), on: socket)
         } else {
@@ -117,7 +117,7 @@ enum DatagramSocket {
     }
 
     /// Lets the kernel coalesce equal-sized datagrams that arrive together, as in a bulk transfer.
-    static func joinDatagrams(_ socket: CInt) {
+    static func enableGRO(_ socket: CInt) {
         self.set(CLINUX_UDP_GRO, to: 1, level: CInt(IPPROTO_UDP), on: socket)
     }
 
@@ -127,7 +127,7 @@ enum DatagramSocket {
     /// other instances. Clients of those sockets stay in place until this one is closed (Linux 5.3).
     ///
     /// Returns false on failure.
-    static func withdraw(_ socket: CInt) -> Bool {
+    static func stopReceiving(_ socket: CInt) -> Bool {
         guard let address = ListeningSocket.boundAddress(of: socket), let port = address.port else { return false }
         var own = address
         if address.isUnspecified {
@@ -144,7 +144,7 @@ enum DatagramSocket {
     static func connect(to address: SocketAddress) throws(Failure) -> CInt {
         let socket = self.make(address)
         guard socket >= 0 else { throw Failure(errno: errno) }
-        self.tellErrors(socket, isIPv6: address.protocol == .inet6)
+        self.enableErrorQueue(socket, isIPv6: address.protocol == .inet6)
         guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0 else {
             let failure = Failure(errno: errno)
             close(socket)
@@ -157,7 +157,7 @@ enum DatagramSocket {
     ///
     /// By default the kernel reports only a few, and none for a powered-off host on the local network.
     /// ``dropError(of:)`` drains the error queue.
-    private static func tellErrors(_ socket: CInt, isIPv6: Bool) {
+    private static func enableErrorQueue(_ socket: CInt, isIPv6: Bool) {
         // An IPv6 socket may be connected to an IPv4 address.
         self.set(IP_RECVERR, to: 1, level: CInt(IPPROTO_IP), on: socket)
         if isIPv6 { self.set(IPV6_RECVERR, to: 1, level: CInt(IPPROTO_IPV6), on: socket) }
@@ -166,7 +166,7 @@ enum DatagramSocket {
     /// Whether an errno means that the socket's peer is unreachable.
     ///
     /// This covers all ICMP-derived errors except EMSGSIZE, which concerns a single datagram.
-    static func isOutOfReach(_ code: CInt) -> Bool {
+    static func isUnreachable(_ code: CInt) -> Bool {
         switch code {
         case ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, EHOSTDOWN, ENONET, ENOPROTOOPT, EOPNOTSUPP, EPROTO, EACCES: true
         default: false

@@ -24,18 +24,18 @@ enum Accounting {
     static func beginLine(of exchange: Exchange, _ raw: UnsafeRawBufferPointer, in log: LoopAccessLog) -> ByteBuffer {
         var line = self.beginLine(of: exchange, in: log)
         let version = exchange.connection.stream?.peer.version
-        let requestID = exchange.extras?.written?.requestID
-        exchange.withShownHead(raw) {
-            log.describe(&line, exchange.view($0), version: version, requestID: requestID)
+        let requestID = exchange.extras?.rendered?.requestID
+        exchange.withRedactedHead(raw) {
+            log.writeRequest(&line, exchange.view($0), version: version, requestID: requestID)
         }
         return line
     }
 
     /// Rewrites the log fields that depend on the authenticated identity, which was unknown when the line began.
-    static func describeAgain(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
+    static func updateIdentityFields(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         guard let log = exchange.extras?.accessLog ?? exchange.worker.accessLog, var line = exchange.logLine.take()
         else { return }
-        log.describeAgain(&line, exchange.view(raw))
+        log.updateIdentityFields(&line, exchange.view(raw))
         exchange.logLine = line
     }
 
@@ -46,7 +46,7 @@ enum Accounting {
     }
 
     /// Completes and writes the access log line of a finished exchange.
-    static func end(
+    static func finishLine(
         _ line: consuming ByteBuffer,
         of exchange: Exchange,
         _ extras: ExchangeExtras?,
@@ -58,13 +58,13 @@ enum Accounting {
         guard let log = extras?.accessLog ?? worker.accessLog else { return }
         var line = line
         var record = exchange.record
-        record.callStatus = exchange.connection.stream?.callStatus
+        record.grpcStatus = exchange.connection.stream?.grpcStatus
         log.end(
             &line,
             record: record,
             user: self.user(of: exchange),
             reason: reason,
-            fault: extras?.fault,
+            errorDetail: extras?.errorDetail,
             failedAttempts: extras?.failedAttempts ?? "",
             trace: trace,
             pool: exchange.pool,
@@ -72,21 +72,21 @@ enum Accounting {
             requestBytes: exchange.requestBody.payloadBytes,
             now: now
         )
-        worker.buffers.giveBack(line)
+        worker.buffers.recycle(line)
     }
 
     /// Counts the exchange against its client in each matching `ban` rule.
-    static func judgeSuspects(of exchange: Exchange, _ extras: ExchangeExtras) {
-        guard !extras.suspects.isEmpty else { return }
+    static func applyBanRules(of exchange: Exchange, _ extras: ExchangeExtras) {
+        guard !extras.banCandidates.isEmpty else { return }
         let outcome = BanCandidate.Outcome(
             status: exchange.record.status,
-            isOwn: exchange.backend == nil,
-            hasFailedToSignIn: extras.hasFailedToSignIn
+            isLocalResponse: exchange.backend == nil,
+            isFailedLogin: extras.hasFailedLogin
         )
-        for suspect in extras.suspects { suspect.judge(outcome, now: WallClock.milliseconds) }
+        for suspect in extras.banCandidates { suspect.record(outcome, now: WallClock.milliseconds) }
     }
 
-    static func count(_ exchange: Exchange, _ reason: LocalResponseReason?, _ fault: InvalidResponseError?, now: UInt64) {
+    static func recordMetrics(_ exchange: Exchange, _ reason: LocalResponseReason?, _ errorDetail: InvalidResponseError?, now: UInt64) {
         let listener = exchange.connection.listener
         guard let own = exchange.pool else {
             if let reason { listener.metrics.reasons[Int(reason.rawValue)] &+= 1 }
@@ -95,7 +95,7 @@ enum Accounting {
         // After a reload, count in the replacement pool, since only that one is reported.
         let pool = own.latest
         if let reason { pool.metrics.reasons.add(Int(reason.rawValue)) }
-        if let fault { pool.metrics.faults[fault.rule, default: 0] &+= 1 }
+        if let errorDetail { pool.metrics.invalidResponses[errorDetail.rule, default: 0] &+= 1 }
         if exchange.machine.isTunnel {
             listener.metrics.tunnels -= 1
         } else {

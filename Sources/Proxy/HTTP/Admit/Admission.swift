@@ -8,28 +8,28 @@ enum Admission {
     /// The result of checking a request against limits.
     struct Verdict {
         /// Nil if the request is admitted.
-        var refusal: RequestRejection?
+        var rejection: RequestRejection?
         /// Limits whose key depends on the authenticated identity, to be checked after authentication.
-        var postponed: [RequestLimit] = []
+        var deferredLimits: [RequestLimit] = []
         /// The slots that the request holds until it ends, even if it is rejected.
         var slots = RequestSlots()
         /// The client as identified by each `ban` rule.
-        var suspects: [BanCandidate] = []
+        var banCandidates: [BanCandidate] = []
     }
 
     /// Checks the listener-wide limits.
     ///
     /// The parameters are the same as for the overload that takes a list of limits.
-    static func ask(
-        _ gate: ListenerRequestLimits,
+    static func check(
+        _ listenerLimits: ListenerRequestLimits,
         about request: RequestView,
         awaiting names: HeaderNameSet?,
-        isFront: Bool,
+        isLocalCommand: Bool,
         now: UInt64
     ) -> Verdict {
-        var verdict = self.ask(gate.limits, about: request, awaiting: names, isFront: isFront, now: now)
-        for slots in gate.slots where verdict.refusal == nil {
-            if !verdict.slots.acquire(from: slots) { verdict.refusal = RequestRejection(.requestLimit) }
+        var verdict = self.check(listenerLimits.limits, about: request, awaiting: names, isLocalCommand: isLocalCommand, now: now)
+        for slots in listenerLimits.slots where verdict.rejection == nil {
+            if !verdict.slots.acquire(from: slots) { verdict.rejection = RequestRejection(.requestLimit) }
         }
         return verdict
     }
@@ -38,34 +38,34 @@ enum Admission {
     ///
     /// Limits whose key needs one of the identity headers in `names` are deferred. `isLocalCommand` marks a downstream
     /// load balancer's own request, such as a health check, which is exempt from client limits and bans.
-    static func ask(
+    static func check(
         _ limits: [RequestLimit],
         about request: RequestView,
         awaiting names: HeaderNameSet?,
-        isFront: Bool,
+        isLocalCommand: Bool,
         now: UInt64
     ) -> Verdict {
         var verdict = Verdict()
-        for limit in limits where verdict.refusal == nil {
-            if let names, limit.needs(names, of: request) {
-                verdict.postponed.append(limit)
+        for limit in limits where verdict.rejection == nil {
+            if let names, limit.dependsOn(names, of: request) {
+                verdict.deferredLimits.append(limit)
                 continue
             }
             switch limit {
             case .rate(let limiter):
-                guard let wait = limiter.wait(for: request, now: now) else { continue }
+                guard let wait = limiter.takeTokenOrDelay(for: request, now: now) else { continue }
                 // Round up to whole seconds, since a client that retries early is rejected again.
-                verdict.refusal = RequestRejection(.rateLimited, retryAfter: Int(clamping: wait / 1_000_000_000 + 1))
+                verdict.rejection = RequestRejection(.rateLimited, retryAfter: Int(clamping: wait / 1_000_000_000 + 1))
             case .clients(let limiter):
-                guard !isFront else { continue }
-                switch limiter.enter(request) {
-                case .free: break
+                guard !isLocalCommand else { continue }
+                switch limiter.admit(request) {
+                case .unlimited: break
                 case .counted(let connection): verdict.slots.add(connection)
-                case .refused(let reason): verdict.refusal = RequestRejection(reason)
+                case .rejected(let reason): verdict.rejection = RequestRejection(reason)
                 }
             case .ban(let rule):
-                guard !isFront, let suspect = rule.suspect(in: request) else { continue }
-                if suspect.isBanned { verdict.refusal = RequestRejection(.banned) } else { verdict.suspects.append(suspect) }
+                guard !isLocalCommand, let suspect = rule.candidate(in: request) else { continue }
+                if suspect.isBanned { verdict.rejection = RequestRejection(.banned) } else { verdict.banCandidates.append(suspect) }
             }
         }
         return verdict
@@ -78,8 +78,8 @@ enum Admission {
     ///
     /// Trusted proxies are exempt, since they share connections between all hosts. `stream` is nil for HTTP/1.1.
     static func isMisdirected(_ host: UnsafeRawBufferPointer, on stream: DownstreamStream?) -> Bool {
-        guard let peer = stream?.peer, peer.client.trust.isEmpty else { return false }
-        return peer.tls?.shown?.isElsewhere(host) == true
+        guard let peer = stream?.peer, peer.client.trustedHeaders.isEmpty else { return false }
+        return peer.tls?.serverCertificate?.isMisdirected(host) == true
     }
 }
 
@@ -100,7 +100,7 @@ struct RequestRejection {
 extension ClientConnection {
     /// Takes the client from the forwarding headers of the just-parsed request, if the peer is a trusted proxy.
     func identifyClient(_ raw: UnsafeRawBufferPointer, from origin: ClientOrigin) {
-        guard !origin.peer.trust.isEmpty else { return }
+        guard !origin.peer.trustedHeaders.isEmpty else { return }
         let before = self.client.address
         self.client = ForwardedClientResolver.client(
             self.worker.parser,
@@ -108,11 +108,11 @@ extension ClientConnection {
             peer: origin.peer,
             trusted: self.listener.settings.trustedProxies
         )
-        if self.client.address != before { self.clientAddress = self.client.text }
+        if self.client.address != before { self.clientAddress = self.client.addressString }
     }
 
     /// Resets the client to the connection's peer, for input that is not a valid request.
-    func forgetClient() {
+    func resetClient() {
         guard let origin = self.origin else { return }
         self.client = origin.peer
         self.clientAddress = origin.peerText
@@ -121,56 +121,56 @@ extension ClientConnection {
 
 extension Exchange {
     /// Checks the listener-wide limits.
-    func ask(_ gate: ListenerRequestLimits, _ raw: UnsafeRawBufferPointer, now: UInt64) -> Admission.Verdict {
+    func checkLimits(_ listenerLimits: ListenerRequestLimits, _ raw: UnsafeRawBufferPointer, now: UInt64) -> Admission.Verdict {
         let (connection, listener) = (self.connection, self.connection.listener)
         // A limit's key may be looked up in a map.
-        listener.maps?.budget.renew()
-        let verdict = Admission.ask(
-            gate,
+        listener.maps?.budget.reset()
+        let verdict = Admission.check(
+            listenerLimits,
             about: self.view(raw),
-            awaiting: listener.settings.identity?.proven,
-            isFront: connection.origin?.isFrontItself == true,
+            awaiting: listener.settings.identity?.authenticated,
+            isLocalCommand: connection.origin?.isLocalCommand == true,
             now: now
         )
-        self.keep(verdict)
+        self.retain(verdict)
         return verdict
     }
 
     /// Lets the listener's `ban` rules count, by client address, a request rejected before they saw its head.
-    func suspectByAddress() {
-        for case .ban(let rule) in self.connection.listener.settings.gate?.limits ?? [] {
-            if let suspect = rule.suspect(at: self.connection.client.address) {
-                self.useExtras().suspects.append(suspect)
+    func trackBansByAddress() {
+        for case .ban(let rule) in self.connection.listener.settings.requestLimits?.limits ?? [] {
+            if let suspect = rule.candidate(at: self.connection.client.address) {
+                self.ensureExtras().banCandidates.append(suspect)
             }
         }
     }
 
     /// Stores the verdict's slots and ban candidates until the exchange ends.
-    private func keep(_ verdict: Admission.Verdict) {
-        if !verdict.slots.isEmpty { self.useExtras().slots.add(verdict.slots) }
-        if !verdict.suspects.isEmpty { self.useExtras().suspects += verdict.suspects }
+    private func retain(_ verdict: Admission.Verdict) {
+        if !verdict.slots.isEmpty { self.ensureExtras().slots.add(verdict.slots) }
+        if !verdict.banCandidates.isEmpty { self.ensureExtras().banCandidates += verdict.banCandidates }
     }
 
     /// Checks deferred limits, and returns nil if they admit the request.
-    func refusal(by limits: [RequestLimit], _ raw: UnsafeRawBufferPointer) -> RequestRejection? {
-        limits.isEmpty ? nil : self.ask(limits, raw).refusal
+    func rejection(by limits: [RequestLimit], _ raw: UnsafeRawBufferPointer) -> RequestRejection? {
+        limits.isEmpty ? nil : self.checkLimits(limits, raw).rejection
     }
 
     /// Checks additional limits, deferring those that need one of the identity headers in `names`.
-    func ask(
+    func checkLimits(
         _ limits: [RequestLimit],
         _ raw: UnsafeRawBufferPointer,
         awaiting names: HeaderNameSet? = nil
     ) -> Admission.Verdict {
         guard !limits.isEmpty else { return Admission.Verdict() }
-        let verdict = Admission.ask(
+        let verdict = Admission.check(
             limits,
             about: self.view(raw),
             awaiting: names,
-            isFront: self.connection.origin?.isFrontItself == true,
+            isLocalCommand: self.connection.origin?.isLocalCommand == true,
             now: self.worker.now
         )
-        self.keep(verdict)
+        self.retain(verdict)
         return verdict
     }
 }

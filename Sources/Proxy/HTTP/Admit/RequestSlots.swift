@@ -34,7 +34,7 @@ struct RequestSlots {
     }
 
     /// Whether the request holds a slot in this limit.
-    func include(_ slots: SlotCounter) -> Bool { self.limits.contains { $0 === slots } }
+    func contains(_ slots: SlotCounter) -> Bool { self.limits.contains { $0 === slots } }
 
     /// Releases the slot in a limit, if there is one.
     mutating func release(_ slots: SlotCounter) {
@@ -44,7 +44,7 @@ struct RequestSlots {
 
     func releaseAll() {
         for slots in self.limits { slots.release() }
-        self.client?.leave()
-        for client in self.moreClients { client.leave() }
+        self.client?.release()
+        for client in self.moreClients { client.release() }
     }
 }

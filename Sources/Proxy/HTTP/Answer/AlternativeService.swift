@@ -25,14 +25,14 @@ enum AlternativeService {
     }
 
     /// Returns a copy of a complete response with the header added.
-    static func adding(port: UInt16, to answer: ByteBuffer) -> ByteBuffer {
-        guard port != 0, let end = answer.readableBytesView.firstRange(of: "\r\n\r\n".utf8)?.upperBound else {
-            return answer
+    static func adding(port: UInt16, to response: ByteBuffer) -> ByteBuffer {
+        guard port != 0, let end = response.readableBytesView.firstRange(of: "\r\n\r\n".utf8)?.upperBound else {
+            return response
         }
-        var result = ByteBufferAllocator().buffer(capacity: answer.readableBytes + 64)
-        result.writeBytes(answer.readableBytesView[..<end])
+        var result = ByteBufferAllocator().buffer(capacity: response.readableBytes + 64)
+        result.writeBytes(response.readableBytesView[..<end])
         self.add(port: port, to: &result)
-        result.writeBytes(answer.readableBytesView[end...])
+        result.writeBytes(response.readableBytesView[end...])
         return result
     }
 }

@@ -23,34 +23,34 @@ struct ErrorResponseWriter: Sendable {
     ///   - retryAfter: The `Retry-After` value in seconds, if any.
     ///   - text: The body. Nil uses the status and its reason phrase.
     /// - Returns: The complete response.
-    func answer(
+    func response(
         _ reason: LocalResponseReason,
         connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,
         strictTransport: [UInt8]? = nil,
-        isCall: Bool = false,
+        isGRPC: Bool = false,
         retryAfter: Int? = nil,
         text: ErrorBody? = nil
     ) -> ByteBuffer {
         let status = reason.status
-        let text = isCall ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.phrase)
+        let text = isGRPC ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.reasonPhrase)
         var bytes = ByteBuffer()
-        if isCall {
+        if isGRPC {
             bytes.writeString("HTTP/1.1 200 OK\r\nDate: \(date)\r\nContent-Type: application/grpc\r\n")
-            bytes.writeString("Grpc-Status: \(reason.callStatus)\r\nGrpc-Message: \(reason.name)\r\n")
+            bytes.writeString("Grpc-Status: \(reason.grpcStatus)\r\nGrpc-Message: \(reason.name)\r\n")
         } else {
             bytes.writeString("HTTP/1.1 \(status) ")
-            bytes.writeStaticString(reason.phrase)
+            bytes.writeStaticString(reason.reasonPhrase)
             bytes.writeString("\r\nDate: \(date)\r\n")
-            text.writeType(to: &bytes)
+            text.writeContentType(to: &bytes)
         }
         bytes.writeString("Content-Length: \(text.body.count)\r\n")
         bytes.writeString("Proxy-Status: \(self.nodeItem); error=")
         bytes.writeStaticString(reason.errorType)
         if let retryAfter { bytes.writeString("\r\nRetry-After: \(retryAfter)") }
         bytes.writeString("\r\n")
-        self.end(&bytes, connection, strictTransport)
+        self.finishHead(&bytes, connection, strictTransport)
         if hasBody { bytes.writeBytes(text.body) }
         return bytes
     }
@@ -66,7 +66,7 @@ struct ErrorResponseWriter: Sendable {
     ///   - date: The `Date` value.
     ///   - strictTransport: The `Strict-Transport-Security` value, if any.
     /// - Returns: The complete response.
-    func answer(
+    func response(
         status: Int,
         lines: [UInt8],
         text: ErrorBody,
@@ -77,17 +77,17 @@ struct ErrorResponseWriter: Sendable {
     ) -> ByteBuffer {
         var bytes = ByteBuffer()
         bytes.writeString("HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nDate: \(date)\r\n")
-        text.writeType(to: &bytes)
+        text.writeContentType(to: &bytes)
         bytes.writeString("Content-Length: \(text.body.count)\r\n")
         bytes.writeBytes(lines)
         bytes.writeString("Proxy-Status: \(self.nodeItem); received-status=\(status)\r\n")
-        self.end(&bytes, connection, strictTransport)
+        self.finishHead(&bytes, connection, strictTransport)
         if hasBody { bytes.writeBytes(text.body) }
         return bytes
     }
 
     /// Writes the last headers and the empty line.
-    private func end(_ bytes: inout ByteBuffer, _ connection: DownstreamConnectionHeader, _ strictTransport: [UInt8]?) {
+    private func finishHead(_ bytes: inout ByteBuffer, _ connection: DownstreamConnectionHeader, _ strictTransport: [UInt8]?) {
         if let strictTransport {
             bytes.writeStaticString("Strict-Transport-Security: ")
             bytes.writeBytes(strictTransport)

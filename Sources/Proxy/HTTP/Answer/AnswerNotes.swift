@@ -11,53 +11,53 @@ struct ErrorPageContext {
 
 extension Exchange {
     /// Saves the request data that compression and error pages will need.
-    func keepNotes(_ raw: UnsafeRawBufferPointer, for destination: RequestDestination) {
-        let rules = self.answerRules
+    func saveResponseContext(_ raw: UnsafeRawBufferPointer, for destination: RequestDestination) {
+        let rules = self.responseRules
         if let compression = rules?.compression {
-            self.coding = self.wantedCoding(raw, among: compression.codings)
+            self.coding = self.negotiateCoding(raw, among: compression.codings)
         }
         // A forwarded head still has its Accept header. A route's direct response needs an error page only if it has no
         // body.
         let isNeeded =
             switch destination {
-            case .pool: rules?.pages?.values.isEmpty == false
-            case .answer(let answer): answer.isExplained || rules?.pages != nil
+            case .pool: rules?.errorPages?.variables.isEmpty == false
+            case .response(let response): response.needsErrorBody || rules?.errorPages != nil
             case .file: false
-            case .refusal, .nobody, .later: true
+            case .rejection, .unrouted, .suspended: true
             }
         guard isNeeded else { return }
         var values: [CapturedVariable] = []
-        if let pages = rules?.pages, !pages.values.isEmpty {
-            var requestID = self.extras?.written?.requestID ?? ""
-            if requestID.isEmpty, pages.values.contains(.requestID) {
+        if let pages = rules?.errorPages, !pages.variables.isEmpty {
+            var requestID = self.extras?.rendered?.requestID ?? ""
+            if requestID.isEmpty, pages.variables.contains(.requestID) {
                 requestID = RequestID.make(for: self.view(raw))
                 // Use the same ID in the access log.
-                let extras = self.useExtras()
-                extras.written = extras.written ?? RouteTemplates.Expansion()
-                extras.written?.requestID = requestID
+                let extras = self.ensureExtras()
+                extras.rendered = extras.rendered ?? RouteTemplates.Expansion()
+                extras.rendered?.requestID = requestID
             }
             let source = TemplateValues(request: self.view(raw), requestID: requestID)
-            for value in pages.values {
+            for value in pages.variables {
                 source.with(value) { values.append(CapturedVariable(value: value, bytes: $0.map { Array($0) }, kind: $1)) }
             }
         }
-        let accept = self.parser.list(of: "accept", in: raw)
+        let accept = self.parser.joinedValues(of: "accept", in: raw)
         if !accept.isEmpty || !values.isEmpty {
-            self.useExtras().notes = ErrorPageContext(accept: accept, values: values)
+            self.ensureExtras().errorPageContext = ErrorPageContext(accept: accept, values: values)
         }
     }
 
     /// Returns the client's preferred content coding, or nil for no compression.
-    private func wantedCoding(_ raw: UnsafeRawBufferPointer, among codings: [ContentCoding]) -> ContentCoding? {
+    private func negotiateCoding(_ raw: UnsafeRawBufferPointer, among codings: [ContentCoding]) -> ContentCoding? {
         // HTTP/1.0 has no chunked encoding, so a compressed response would have to be close-delimited.
         guard !self.isHTTP10 else { return nil }
-        let accept = self.parser.list(of: "accept-encoding", in: raw)
+        let accept = self.parser.joinedValues(of: "accept-encoding", in: raw)
         return accept.withUnsafeBytes { ContentCoding.preferred(by: $0, among: codings) }
     }
 
     /// The route's response rules, or the listener's if there is no route.
-    var answerRules: ResponsePolicy? {
-        if let route = self.route { return route.answers }
-        return self.connection.listener.settings.answers
+    var responseRules: ResponsePolicy? {
+        if let route = self.route { return route.responsePolicy }
+        return self.connection.listener.settings.responseRules
     }
 }

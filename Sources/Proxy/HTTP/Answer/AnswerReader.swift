@@ -9,21 +9,21 @@ enum ResponseReader {
     /// Response head limits.
     ///
     /// Exceeding them causes a 502.
-    static var limits: HeadLimits { .ofAnswers }
+    static var limits: HeadLimits { .responseDefault }
     /// Body chunks up to this size are copied after the head, which is cheaper than a separate write.
-    private static let copiedPieceMax = 2_048
+    private static let maxCoalescedChunkSize = 2_048
 
     /// The result of processing backend bytes.
     enum Outcome: ~Copyable {
-        case goesOn
+        case inProgress
         /// The whole response has been forwarded.
         case complete
         /// The status triggers a retry on the leased backend.
-        case unwanted(Lease)
+        case retry(Lease)
         /// An error page replaces the response, keeping these header lines.
         case replaced(lines: [UInt8])
         /// The response is valid, but the client cannot use it.
-        case unfit(LocalResponseReason)
+        case unusable(LocalResponseReason)
         /// The response is malformed beyond repair.
         case invalid(InvalidResponseError)
     }
@@ -31,7 +31,7 @@ enum ResponseReader {
     private enum ParsedHead {
         case incomplete
         /// `normalized` is the repaired head if the original needed lenient parsing.
-        case complete(length: Int, clean: [UInt8]?)
+        case complete(length: Int, normalized: [UInt8]?)
         case invalid(InvalidResponseError)
     }
 
@@ -39,7 +39,7 @@ enum ResponseReader {
         /// An interim or final head was written.
         case written
         case replaced(lines: [UInt8])
-        case unfit(LocalResponseReason)
+        case unusable(LocalResponseReason)
         case invalid(InvalidResponseError)
     }
 
@@ -53,19 +53,19 @@ enum ResponseReader {
         }
         let worker = exchange.worker
         // The head and small body chunks are sent in one write.
-        var output = worker.answerBuffers.take()
-        defer { worker.answerBuffers.giveBack(output) }
+        var output = worker.responseBuffers.take()
+        defer { worker.responseBuffers.recycle(output) }
         let isHeadSent = exchange.machine.response != .pending
         if let end = self.readHeads(exchange, &bytes, pool: pool, into: &output, now: now) { return end }
-        if let fault = self.readBody(exchange, &bytes, behindHead: isHeadSent, into: &output) { return .invalid(fault) }
-        if exchange.machine.response == .receivingBody, exchange.answerBody.isComplete,
+        if let failure = self.readBody(exchange, &bytes, afterHead: isHeadSent, into: &output) { return .invalid(failure) }
+        if exchange.machine.response == .receivingBody, exchange.responseBody.isComplete,
             exchange.extras?.compressed?.isBusy != true
         {
             exchange.writeLast(output)
             return .complete
         }
         if output.readableBytes > 0 { exchange.write(output) }
-        return .goesOn
+        return .inProgress
     }
 
     // MARK: Heads
@@ -82,29 +82,29 @@ enum ResponseReader {
     ) -> Outcome? {
         while exchange.machine.response == .pending, bytes.readableBytes > 0 {
             let parsed = self.parseHead(exchange, bytes)
-            guard case .complete(let length, let clean) = parsed else {
-                if case .invalid(let fault) = parsed { return .invalid(fault) }
+            guard case .complete(let length, let normalized) = parsed else {
+                if case .invalid(let failure) = parsed { return .invalid(failure) }
                 return nil
             }
             exchange.attempt?.progress.reset()
-            if exchange.machine.rules.looksAtAnswers,
-                let other = RetryHandler.backend(insteadOfAnswerTo: exchange, pool: pool, now: now)
+            if exchange.machine.rules.retriesOnStatusOrTimeout,
+                let other = RetryHandler.backend(forStatusRetryOf: exchange, pool: pool, now: now)
             {
                 bytes.moveReaderIndex(forwardBy: length)
-                return .unwanted(other)
+                return .retry(other)
             }
             let used =
-                if let clean {
-                    clean.withUnsafeBytes { self.useHead(exchange, $0, pool: pool, into: &output, now: now) }
+                if let normalized {
+                    normalized.withUnsafeBytes { self.processHead(exchange, $0, pool: pool, into: &output, now: now) }
                 } else {
-                    bytes.withUnsafeReadableBytes { self.useHead(exchange, $0, pool: pool, into: &output, now: now) }
+                    bytes.withUnsafeReadableBytes { self.processHead(exchange, $0, pool: pool, into: &output, now: now) }
                 }
             bytes.moveReaderIndex(forwardBy: length)
             switch used {
-            case .written: if exchange.machine.response == .pending { exchange.arm(now: now) }
+            case .written: if exchange.machine.response == .pending { exchange.setDeadline(now: now) }
             case .replaced(let lines): return .replaced(lines: lines)
-            case .unfit(let reason): return .unfit(reason)
-            case .invalid(let fault): return .invalid(fault)
+            case .unusable(let reason): return .unusable(reason)
+            case .invalid(let failure): return .invalid(failure)
             }
         }
         return nil
@@ -116,12 +116,12 @@ enum ResponseReader {
             guard exchange.attempt?.progress.mayBeComplete(raw, limits: limits) != false else { return .incomplete }
             switch parser.parseResponse(raw, limits: limits, requestMethod: method) {
             case .incomplete: return .incomplete
-            case .complete(let length): return .complete(length: length, clean: nil)
+            case .complete(let length): return .complete(length: length, normalized: nil)
             case .failed:
-                let (outcome, head) = parser.parseLooseResponse(raw, limits: limits, requestMethod: method)
+                let (outcome, head) = parser.parseLenientResponse(raw, limits: limits, requestMethod: method)
                 switch outcome {
                 case .incomplete: return .incomplete
-                case .complete(let length): return .complete(length: length, clean: head)
+                case .complete(let length): return .complete(length: length, normalized: head)
                 case .failed(let error): return .invalid(InvalidResponseError(error))
                 }
             }
@@ -129,32 +129,32 @@ enum ResponseReader {
     }
 
     /// Rewrites the head parsed from `raw` for the client.
-    private static func useHead(
+    private static func processHead(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         pool: LoopPool,
         into output: inout ByteBuffer,
         now: UInt64
     ) -> HeadDisposition {
-        let rules = exchange.answerRules
+        let rules = exchange.responseRules
         let status = exchange.parser.response.status
         if status == 401 || status == 407, let upstream = exchange.upstream,
-            exchange.parser.offersConnectionLogin(in: raw)
+            exchange.parser.offersConnectionAuth(in: raw)
         {
-            exchange.connection.logIn(upstream)
+            exchange.connection.pin(upstream)
         }
         let isRedirect = 301...303 ~= status || 307...308 ~= status
-        if isRedirect || rules?.backward != nil,
-            let head = LocationRewriter.head(of: exchange, rules?.backward ?? LocationRewriter.usual, raw, pool: pool)
+        if isRedirect || rules?.urlRewrite != nil,
+            let head = LocationRewriter.head(of: exchange, rules?.urlRewrite ?? LocationRewriter.defaultRewrite, raw, pool: pool)
         {
             return head.withUnsafeBytes {
-                self.useHead(exchange, $0, rules, pool: pool, into: &output, now: now)
+                self.processHead(exchange, $0, rules, pool: pool, into: &output, now: now)
             }
         }
-        return self.useHead(exchange, raw, rules, pool: pool, into: &output, now: now)
+        return self.processHead(exchange, raw, rules, pool: pool, into: &output, now: now)
     }
 
-    private static func useHead(
+    private static func processHead(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ rules: ResponsePolicy?,
@@ -164,7 +164,7 @@ enum ResponseReader {
     ) -> HeadDisposition {
         if let rules, let lines = ErrorInterceptor.lines(of: exchange, rules, raw) { return .replaced(lines: lines) }
         let head = exchange.parser.response
-        if Tunnel.isNeeded(by: exchange), 200..<300 ~= head.status { return .unfit(.notImplemented) }
+        if Tunnel.isRequired(by: exchange), 200..<300 ~= head.status { return .unusable(.notImplemented) }
         let isUnframed = head.framing == .untilClose || head.framing == .chunked
         let action = exchange.machine.responseHead(
             status: head.status,
@@ -173,13 +173,13 @@ enum ResponseReader {
             draining: exchange.connection.isDraining
         )
         switch action {
-        case .invalid: return .invalid(head.status == 101 ? .unaskedProtocol : .tooManyInterims)
+        case .invalid: return .invalid(head.status == 101 ? .unrequestedUpgrade : .tooManyInterims)
         case .dropInterim: break
         case .forwardInterim:
             ResponseHeadWriter.writeInterim(exchange, raw, to: &output)
         case .forward(let close):
-            self.beginAnswer(exchange, head, raw, pool: pool, now: now)
-            exchange.isEndedByClosing = exchange.isHTTP10 && isUnframed
+            self.beginResponse(exchange, head, raw, pool: pool, now: now)
+            exchange.isCloseDelimited = exchange.isHTTP10 && isUnframed
             if let changed = ResponseRuleFilter.head(of: exchange, rules, raw) {
                 exchange.record.status = exchange.parser.response.status
                 changed.withUnsafeBytes {
@@ -188,17 +188,17 @@ enum ResponseReader {
             } else {
                 ResponseHeadWriter.write(exchange, raw, close: close, rules, pool: pool, to: &output)
             }
-            exchange.forgetReplay()
-        case .changeProtocol:
-            guard let name = Tunnel.agreedProtocol(of: exchange, raw) else { return .invalid(.unaskedProtocol) }
+            exchange.releaseReplayBuffers()
+        case .upgrade:
+            guard let name = Tunnel.agreedProtocol(of: exchange, raw) else { return .invalid(.unrequestedUpgrade) }
             exchange.openTunnel(by: pool, now: now)
-            ResponseHeadWriter.writeChange(exchange, raw, to: name, pool: pool, into: &output)
+            ResponseHeadWriter.writeUpgrade(exchange, raw, to: name, pool: pool, into: &output)
         }
         return .written
     }
 
     /// Commits to this response, after which there are no more retries.
-    private static func beginAnswer(
+    private static func beginResponse(
         _ exchange: Exchange,
         _ head: ResponseHead,
         _ raw: UnsafeRawBufferPointer,
@@ -206,8 +206,8 @@ enum ResponseReader {
         now: UInt64
     ) {
         exchange.record.status = head.status
-        exchange.record.answered = now
-        exchange.answerBody = BodyReader(head.framing)
+        exchange.record.responseStarted = now
+        exchange.responseBody = BodyReader(head.framing)
         if head.framing == .chunked { self.expectTrailers(of: exchange, raw) }
         if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
         if let extras = exchange.extras { RetryHandler.release(extras, pool: pool) }
@@ -217,10 +217,10 @@ enum ResponseReader {
     private static func expectTrailers(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         var rules = TrailerRules()
         rules.limits = self.limits
-        rules.areApart = exchange.connection.stream != nil
-        exchange.answerBody.follow(rules)
-        guard exchange.parser.response.connectionNamesFields else { return }
-        exchange.useExtras().responseHopNames = exchange.parser.connectionNames(in: raw)
+        rules.staySeparateFromHeaders = exchange.connection.stream != nil
+        exchange.responseBody.setTrailerRules(rules)
+        guard exchange.parser.response.connectionListsHeaders else { return }
+        exchange.ensureExtras().responseHopNames = exchange.parser.connectionHeaderNames(in: raw)
     }
 
     // MARK: Bodies
@@ -231,33 +231,33 @@ enum ResponseReader {
     private static func readBody(
         _ exchange: Exchange,
         _ bytes: inout ByteBuffer,
-        behindHead isHeadSent: Bool,
+        afterHead isHeadSent: Bool,
         into output: inout ByteBuffer
     ) -> InvalidResponseError? {
         let compressed = exchange.extras?.compressed
-        guard exchange.machine.response != .pending, !exchange.answerBody.isComplete,
-            compressed != nil || !exchange.answerBody.copyRest(&bytes, into: &output, max: self.copiedPieceMax)
+        guard exchange.machine.response != .pending, !exchange.responseBody.isComplete,
+            compressed != nil || !exchange.responseBody.copyRest(&bytes, into: &output, max: self.maxCoalescedChunkSize)
         else { return nil }
         var isHeadSent = isHeadSent
         let isPlain = exchange.isHTTP10 || exchange.machine.isTunnel || compressed != nil
         let encoding: BodyReader.Encoding =
-            isPlain ? .plain : exchange.answerBody.endsByClosing ? .chunked : .asReceived
+            isPlain ? .plain : exchange.responseBody.endsByClosing ? .chunked : .asReceived
         let hopNames = exchange.extras?.responseHopNames ?? HeaderNameSet()
-        let result = exchange.answerBody.read(&bytes, as: encoding, hopNames: hopNames) { piece in
+        let result = exchange.responseBody.read(&bytes, as: encoding, hopNames: hopNames) { chunk in
             if let compressed {
-                compressed.add(piece)
-            } else if piece.readableBytes <= self.copiedPieceMax, output.readableBytes > 0 {
-                output.writeImmutableBuffer(piece)
+                compressed.add(chunk)
+            } else if chunk.readableBytes <= self.maxCoalescedChunkSize, output.readableBytes > 0 {
+                output.writeImmutableBuffer(chunk)
             } else {
                 if output.readableBytes > 0 {
                     exchange.write(output)
                     output.clear()
                 }
-                exchange.write(piece)
+                exchange.write(chunk)
                 isHeadSent = true
             }
         }
-        compressed?.work(into: &output)
+        compressed?.compress(into: &output)
         guard case .failed = result else { return nil }
         if !isHeadSent {
             // The head and the body before the error are still in `output`, and are discarded.
@@ -266,11 +266,11 @@ enum ResponseReader {
         } else if output.readableBytes > 0 {
             exchange.write(output)
         }
-        return InvalidResponseError(exchange.answerBody.fault ?? .malformedSize)
+        return InvalidResponseError(exchange.responseBody.chunkError ?? .malformedSize)
     }
 }
 
 extension InvalidResponseError {
-    fileprivate static let unaskedProtocol = Self("upgrade to a protocol that was not requested")
-    fileprivate static let tooManyInterims = Self("more than \(ExchangeStateMachine.interimMax) interim responses")
+    fileprivate static let unrequestedUpgrade = Self("upgrade to a protocol that was not requested")
+    fileprivate static let tooManyInterims = Self("more than \(ExchangeStateMachine.maxInterimResponses) interim responses")
 }

@@ -10,13 +10,13 @@ enum ResponseRuleFilter {
     /// If a head is returned, the parser's state describes that head.
     static func head(of exchange: Exchange, _ rules: ResponsePolicy?, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         // gRPC has its own status codes.
-        guard let changes = rules?.changes, exchange.connection.stream?.isCall != true else { return nil }
+        guard let changes = rules?.changes, exchange.connection.stream?.isGRPC != true else { return nil }
         let (parser, budget) = (exchange.parser, exchange.worker.scanBudget)
-        budget.renew()
+        budget.reset()
         let status = parser.response.status
         let head = changes.head(raw, status: status, now: Int(WallClock.seconds), budget)
         guard let head else { return nil }
-        let limits = HeadLimits(headerSize: head.count + 1, headerFields: 1_000)
+        let limits = HeadLimits(headerSize: head.count + 1, headerCount: 1_000)
         let outcome = head.withUnsafeBytes { parser.parseResponse($0, limits: limits, requestMethod: exchange.method) }
         guard case .complete = outcome else {
             _ = parser.parseResponse(raw, limits: ResponseReader.limits, requestMethod: exchange.method)

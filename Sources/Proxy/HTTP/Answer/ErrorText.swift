@@ -7,7 +7,7 @@ struct ErrorBody {
     let contentType: String
     let body: [UInt8]
     /// Whether the body depends on the `Accept` header.
-    private var isChosen = true
+    private var isNegotiated = true
 
     init(contentType: String, body: [UInt8]) {
         self.contentType = contentType
@@ -17,40 +17,40 @@ struct ErrorBody {
     /// Creates the default one-line plain text body.
     init(_ status: Int, _ phrase: StaticString) {
         self.init(contentType: "text/plain", body: Array("\(status) \(phrase)\n".utf8))
-        self.isChosen = false
+        self.isNegotiated = false
     }
 
     /// Writes `Content-Type`, and `Vary` if the body was negotiated.
-    func writeType(to head: inout ByteBuffer) {
+    func writeContentType(to head: inout ByteBuffer) {
         head.writeString("Content-Type: \(self.contentType)\r\n")
-        if self.isChosen { head.writeStaticString("Vary: Accept\r\n") }
+        if self.isNegotiated { head.writeStaticString("Vary: Accept\r\n") }
     }
 
     /// Renders the error page for a client, or returns nil if the default plain text line applies.
     ///
     /// `reason` is nil if the status comes from a backend or a route. `customOnly` excludes the built-in pages.
-    init?(for exchange: Exchange, status: Int, phrase: StaticString, reason: LocalResponseReason? = nil, isOwn: Bool = false) {
-        let own = exchange.answerRules?.pages?.texts(for: status) ?? []
-        let usual = isOwn ? [] : ResponseFormat.allCases.filter { format in !own.contains { $0.format == format } }
-        let notes = exchange.extras?.notes
+    init?(for exchange: Exchange, status: Int, phrase: StaticString, reason: LocalResponseReason? = nil, customOnly: Bool = false) {
+        let custom = exchange.responseRules?.errorPages?.templates(for: status) ?? []
+        let builtIn = customOnly ? [] : ResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
+        let notes = exchange.extras?.errorPageContext
         let accept = notes?.accept ?? Self.accept(of: exchange)
         let format = accept.withUnsafeBytes {
-            ResponseFormat.preferred(by: $0, among: own.map(\.format) + usual)
+            ResponseFormat.preferred(by: $0, among: custom.map(\.format) + builtIn)
         }
         // If no format is acceptable, use the first custom page or else the default.
-        guard let format = format ?? own.first?.format else { return nil }
-        let facts = ErrorResponseInfo(
+        guard let format = format ?? custom.first?.format else { return nil }
+        let info = ErrorResponseInfo(
             status: status,
             phrase: "\(phrase)",
             reason: reason.map { "\($0.name)" } ?? "",
             time: exchange.worker.timestamp(),
-            requestID: exchange.extras?.written?.requestID ?? ""
+            requestID: exchange.extras?.rendered?.requestID ?? ""
         )
-        if let page = own.first(where: { $0.format == format }) {
+        if let page = custom.first(where: { $0.format == format }) {
             self.contentType = page.contentType
-            self.body = page.body(facts, notes?.values ?? [])
+            self.body = page.body(info, notes?.values ?? [])
         } else {
-            guard let body = DefaultErrorPage.body(facts, as: format) else { return nil }
+            guard let body = DefaultErrorPage.body(info, as: format) else { return nil }
             self.contentType = "\(format.contentType)"
             self.body = Array(body.utf8)
         }
@@ -64,15 +64,15 @@ struct ErrorBody {
 
 extension RouteResponse {
     /// The last header line of a response without a body.
-    private static let noLength = Array("Content-Length: 0\r\n".utf8)
+    private static let zeroLengthHeader = Array("Content-Length: 0\r\n".utf8)
 
     /// Adds a body to a response that has none.
-    mutating func say(_ text: ErrorBody) {
-        self.head.removeLast(Self.noLength.count)
-        var fields = ByteBuffer()
-        text.writeType(to: &fields)
-        fields.writeString("Content-Length: \(text.body.count)\r\n")
-        self.head += fields.readableBytesView
+    mutating func setBody(_ text: ErrorBody) {
+        self.head.removeLast(Self.zeroLengthHeader.count)
+        var headers = ByteBuffer()
+        text.writeContentType(to: &headers)
+        headers.writeString("Content-Length: \(text.body.count)\r\n")
+        self.head += headers.readableBytesView
         self.body = text.body
     }
 }

@@ -13,26 +13,26 @@ struct LocalResponse {
     ///
     /// `retryAfter` is the `Retry-After` value in seconds, if any.
     init(_ reason: LocalResponseReason, retryAfter: Int?, for exchange: Exchange) {
-        let isCall = exchange.connection.stream?.isCall == true
-        let connection = Self.connection(after: exchange, closing: reason.endsConnection)
-        let bytes = exchange.worker.answers.answer(
+        let isGRPC = exchange.connection.stream?.isGRPC == true
+        let connection = Self.connection(after: exchange, closing: reason.closesConnection)
+        let bytes = exchange.worker.errorResponses.response(
             reason,
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
             strictTransport: ResponseHeadWriter.strictTransport(for: exchange),
-            isCall: isCall,
+            isGRPC: isGRPC,
             retryAfter: retryAfter,
-            text: isCall ? nil : ErrorBody(for: exchange, status: reason.status, phrase: reason.phrase, reason: reason)
+            text: isGRPC ? nil : ErrorBody(for: exchange, status: reason.status, phrase: reason.reasonPhrase, reason: reason)
         )
-        self.init(isCall ? 200 : reason.status, bytes, for: exchange, connection: connection)
+        self.init(isGRPC ? 200 : reason.status, bytes, for: exchange, connection: connection)
     }
 
     /// Creates the replacement for a backend's error response, preserving the header `lines`.
     init(replacing status: Int, lines: [UInt8], for exchange: Exchange) {
         let connection = Self.connection(after: exchange, closing: false)
         let phrase = ReasonPhrase.of(status)
-        let bytes = exchange.worker.answers.answer(
+        let bytes = exchange.worker.errorResponses.response(
             status: status,
             lines: lines,
             text: ErrorBody(for: exchange, status: status, phrase: phrase) ?? ErrorBody(status, phrase),
@@ -46,44 +46,44 @@ struct LocalResponse {
 
     /// Creates a route's direct response, with an error page if it has no body.
     init(_ configured: RouteResponse, for exchange: Exchange) {
-        var answer = configured
-        if answer.isExplained || (answer.isBare && exchange.answerRules?.pages != nil) {
-            let (status, phrase) = (answer.status, ReasonPhrase.of(answer.status))
-            if let text = ErrorBody(for: exchange, status: status, phrase: phrase, isOwn: !answer.isExplained) {
-                answer.say(text)
-            } else if answer.isExplained {
-                answer.say(ErrorBody(status, phrase))
+        var response = configured
+        if response.needsErrorBody || (response.allowsErrorPage && exchange.responseRules?.errorPages != nil) {
+            let (status, phrase) = (response.status, ReasonPhrase.of(response.status))
+            if let text = ErrorBody(for: exchange, status: status, phrase: phrase, customOnly: !response.needsErrorBody) {
+                response.setBody(text)
+            } else if response.needsErrorBody {
+                response.setBody(ErrorBody(status, phrase))
             }
         }
         let connection = Self.connection(after: exchange, closing: false)
-        let bytes = answer.bytes(
+        let bytes = response.bytes(
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
             strictTransport: ResponseHeadWriter.strictTransport(for: exchange)
         )
-        self.init(answer.status, bytes, for: exchange, connection: connection)
+        self.init(response.status, bytes, for: exchange, connection: connection)
     }
 
     /// Returns the response's `Connection` header.
     private static func connection(after exchange: Exchange, closing: Bool) -> DownstreamConnectionHeader {
-        let close = exchange.machine.ownAnswer(closing: closing, draining: exchange.connection.isDraining)
+        let close = exchange.machine.localResponseBegan(closing: closing, draining: exchange.connection.isDraining)
         return close ? .close : exchange.isHTTP10 ? .keepAlive : .none
     }
 
     /// Applies the route's header changes and response rules.
-    private init(_ status: Int, _ answer: ByteBuffer, for exchange: Exchange, connection: DownstreamConnectionHeader) {
-        let answer = AlternativeService.adding(port: exchange.alternativePort, to: answer)
-        let (changes, rules) = (ResponseHeadWriter.changes(for: exchange), exchange.answerRules)
+    private init(_ status: Int, _ response: ByteBuffer, for exchange: Exchange, connection: DownstreamConnectionHeader) {
+        let response = AlternativeService.adding(port: exchange.altSvcPort, to: response)
+        let (changes, rules) = (ResponseHeadWriter.changes(for: exchange), exchange.responseRules)
         guard changes != nil || rules?.changes != nil else {
             self.status = status
-            self.bytes = answer
+            self.bytes = response
             return
         }
         let parser = exchange.parser
         var output = ByteBuffer()
-        let (length, present) = answer.withUnsafeReadableBytes { raw -> (Int, Int) in
-            let limits = HeadLimits(headerSize: raw.count + 1, headerFields: 200)
+        let (length, finalStatus) = response.withUnsafeReadableBytes { raw -> (Int, Int) in
+            let limits = HeadLimits(headerSize: raw.count + 1, headerCount: 200)
             // Parse it as a response to HEAD, so that its framing headers are left unchanged.
             guard case .complete(let length) = parser.parseResponse(raw, limits: limits, requestMethod: .head) else {
                 return (0, status)
@@ -96,9 +96,9 @@ struct LocalResponse {
             return (length, status)
         }
         output.writeImmutableBuffer(
-            answer.getSlice(at: answer.readerIndex + length, length: answer.readableBytes - length) ?? ByteBuffer()
+            response.getSlice(at: response.readerIndex + length, length: response.readableBytes - length) ?? ByteBuffer()
         )
-        self.status = present
+        self.status = finalStatus
         self.bytes = output
     }
 
@@ -109,7 +109,7 @@ struct LocalResponse {
         _ changes: HeaderEdits?,
         to output: inout ByteBuffer
     ) {
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.responseRewriteBound(changes: changes)) {
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.rewrittenResponseSizeMax(changes: changes)) {
             parser.writeResponse(head, framing: .noBody, connection: connection, changes: changes, into: $0)
         }
     }
@@ -117,12 +117,12 @@ struct LocalResponse {
 
 extension Exchange {
     /// Sends the route's direct response and ends the exchange.
-    func answer(_ configured: RouteResponse, now: UInt64) {
-        guard !Tunnel.isNeeded(by: self) || configured.status >= 300 else {
-            return self.answer(.notImplemented, now: now)
+    func respond(_ configured: RouteResponse, now: UInt64) {
+        guard !Tunnel.isRequired(by: self) || configured.status >= 300 else {
+            return self.respond(.notImplemented, now: now)
         }
         self.skipWholeBody()
-        self.connection.listener.metrics.countAnswer(status: configured.status)
+        self.connection.listener.metrics.countDirectResponse(status: configured.status)
         self.write(LocalResponse(configured, for: self))
         self.finish(nil, now: now)
     }
@@ -134,7 +134,7 @@ extension RouteResponse {
     }
 
     /// Space for the `Date`, `Connection` and `Strict-Transport-Security` headers.
-    private static let addedLength = 256
+    private static let extraHeaderCapacity = 256
 
     /// Serializes the response.
     ///
@@ -150,10 +150,10 @@ extension RouteResponse {
         date: String,
         strictTransport: [UInt8]? = nil
     ) -> ByteBuffer {
-        var bytes = ByteBufferAllocator().buffer(capacity: self.head.count + self.body.count + Self.addedLength)
+        var bytes = ByteBufferAllocator().buffer(capacity: self.head.count + self.body.count + Self.extraHeaderCapacity)
         bytes.writeBytes(self.head)
         bytes.writeString("Date: \(date)\r\n")
-        if let strictTransport, !self.hasStrictTransport {
+        if let strictTransport, !self.hasHSTS {
             bytes.writeString("Strict-Transport-Security: ")
             bytes.writeBytes(strictTransport)
             bytes.writeString("\r\n")

@@ -6,33 +6,33 @@ import Routing
 
 /// Reverses a request's host and path rewrites in response URLs, such as a redirect's `Location`.
 enum LocationRewriter {
-    static let usual = ResponseURLRewrite(.hosts)
+    static let defaultRewrite = ResponseURLRewrite(.hosts)
 
     /// Returns the just-parsed head with client-facing URLs, or nil if nothing changes.
     ///
     /// If a head is returned, the parser's state describes that head.
     static func head(
         of exchange: Exchange,
-        _ backward: ResponseURLRewrite,
+        _ rewrite: ResponseURLRewrite,
         _ raw: UnsafeRawBufferPointer,
         pool: LoopPool
     ) -> [UInt8]? {
         let parser = exchange.parser
         // Fast path: most responses have none of these headers.
         guard parser.response.status >= 200,
-            ResponseURLRewrite.fields.contains(where: { parser.hasField(named: $0, in: raw) })
+            ResponseURLRewrite.headers.contains(where: { parser.hasHeader(named: $0, in: raw) })
         else { return nil }
-        var passage = ResponseURLRewrite.RequestContext()
-        passage.changes = exchange.extras?.written?.requestChanges ?? exchange.route?.requestChanges
-        passage.isSecure = exchange.connection.client.isSecure
-        passage.isBackendSecure = pool.shared.tls != nil
+        var context = ResponseURLRewrite.RequestContext()
+        context.changes = exchange.extras?.rendered?.requestChanges ?? exchange.route?.requestChanges
+        context.isSecure = exchange.connection.client.isSecure
+        context.isBackendSecure = pool.shared.tls != nil
         let hosts = exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "x-forwarded-host", in: $0) }
-        passage.host = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
+        context.host = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
         let port = exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "x-forwarded-port", in: $0) }
-        passage.port = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
-        passage.backendPort = exchange.backend?.shared.endpoint.port
-        guard let head = backward.head(raw, of: passage) else { return nil }
-        let limits = HeadLimits(headerSize: head.count + 1, headerFields: ResponseReader.limits.headerFields)
+        context.port = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
+        context.backendPort = exchange.backend?.shared.endpoint.port
+        guard let head = rewrite.head(raw, of: context) else { return nil }
+        let limits = HeadLimits(headerSize: head.count + 1, headerCount: ResponseReader.limits.headerCount)
         let outcome = head.withUnsafeBytes {
             parser.parseResponse($0, limits: limits, requestMethod: exchange.method)
         }

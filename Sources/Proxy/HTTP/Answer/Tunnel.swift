@@ -12,22 +12,22 @@ enum Tunnel {
     // MARK: The request
 
     /// Whether the request is an extended CONNECT, where any 2xx means that the tunnel is open.
-    static func isNeeded(by exchange: Exchange) -> Bool { exchange.connection.stream?.asksForProtocol == true }
+    static func isRequired(by exchange: Exchange) -> Bool { exchange.connection.stream?.requestsUpgrade == true }
 
     /// Returns the allowed protocol that the client's `Upgrade` header requests, in the client's spelling.
-    static func wantedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
+    static func requestedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let protocols = exchange.route?.upgrades ?? exchange.connection.listener.settings.upgrades
-        return protocols.wanted(by: exchange.parser, in: raw).map { Array($0.slice(of: raw)) }
+        return protocols.requested(by: exchange.parser, in: raw).map { Array($0.slice(of: raw)) }
     }
 
     /// Whether the backend request includes an upgrade.
-    static func isAskedFor(by exchange: Exchange) -> Bool { exchange.extras?.upgrade != nil }
+    static func isRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgrade != nil }
 
     /// Whether an upgrade to an HTTP/2 backend fell back to HTTP/1.1.
     ///
     /// If that fails too, the protocol is unsupported.
-    static func isWithoutWay(_ exchange: Exchange, pool: LoopPool) -> Bool {
-        pool.http2 != nil && exchange.backend?.lacksTunnels == true && self.isAskedFor(by: exchange)
+    static func isHTTP1Fallback(_ exchange: Exchange, pool: LoopPool) -> Bool {
+        pool.http2 != nil && exchange.backend?.lacksExtendedConnect == true && self.isRequested(by: exchange)
             && exchange.machine.response == .pending
     }
 
@@ -43,8 +43,8 @@ enum Tunnel {
     /// Returns the protocol accepted by the just-parsed response, or nil if it is not the requested one.
     static func agreedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let parser = exchange.parser
-        guard let name = exchange.extras?.upgrade, name.withUnsafeBytes({ parser.changes(to: $0, in: raw) }),
-            exchange.connection.stream?.isAnswered(by: parser, in: raw) != false
+        guard let name = exchange.extras?.upgrade, name.withUnsafeBytes({ parser.upgrades(to: $0, in: raw) }),
+            exchange.connection.stream?.isUpgradeAccepted(by: parser, in: raw) != false
         else { return nil }
         return name
     }
@@ -56,13 +56,13 @@ enum Tunnel {
         guard let upstream = exchange.upstream, var bytes = exchange.connection.input.bytes.take() else { return }
         _ = exchange.requestBody.read(&bytes, as: .plain) { upstream.enqueue($0) }
         exchange.attempt?.needsFlush = true
-        exchange.arm(now: exchange.worker.now)
+        exchange.setDeadline(now: exchange.worker.now)
     }
 
     /// Propagates the client's half-close to the backend.
     static func clientFinished(in exchange: Exchange, now: UInt64) {
         exchange.machine.requestEnded()
-        exchange.arm(now: now)
+        exchange.setDeadline(now: now)
         exchange.attempt?.needsFlush = false
         exchange.upstream?.endOutput()
     }
@@ -71,7 +71,7 @@ enum Tunnel {
     static func backendFinished(in exchange: Exchange, now: UInt64) {
         guard exchange.machine.response == .tunnel else { return }
         exchange.machine.backendFinished()
-        exchange.arm(now: now)
+        exchange.setDeadline(now: now)
         exchange.connection.endOutput()
     }
 
@@ -87,7 +87,7 @@ enum Tunnel {
     }
 
     /// Closes the backend connection once the client's last bytes are written, after both sides have finished.
-    static func leaveBackend(of exchange: Exchange, now: UInt64) {
+    static func closeBackend(of exchange: Exchange, now: UInt64) {
         guard let upstream = exchange.upstream else { return }
         exchange.upstream = nil
         upstream.closeWhenWritten(now: now)
@@ -100,11 +100,11 @@ extension Exchange {
         self.machine.tunnelOpened()
         self.upstream?.allowHalfClosure()
         self.requestBody = BodyReader(ResponseFraming.untilClose)
-        self.answerBody = BodyReader(ResponseFraming.untilClose)
-        self.forgetReplay()
+        self.responseBody = BodyReader(ResponseFraming.untilClose)
+        self.releaseReplayBuffers()
         if let extras = self.extras { RetryHandler.release(extras, pool: pool) }
         self.record.status = 101
-        self.record.answered = now
+        self.record.responseStarted = now
         if let backend = self.backend { pool.recordSuccess(backend: backend) }
         // Counted now and not at the end, which may be days away.
         pool.metrics.countResponse(status: 101)

@@ -17,7 +17,7 @@ final class SuspendedFileRequest: SuspendedRequest, @unchecked Sendable {
         return threads
     }()
 
-    private let question: StaticFileLookup
+    private let query: StaticFileLookup
     private let route: RouteActions
     /// The pools that the route's indices refer to, retained across a reload.
     private let pools: [LoopPool]
@@ -25,32 +25,32 @@ final class SuspendedFileRequest: SuspendedRequest, @unchecked Sendable {
     init(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        _ question: StaticFileLookup,
+        _ query: StaticFileLookup,
         _ route: RouteActions,
         _ pools: [LoopPool]
     ) {
-        self.question = question
+        self.query = query
         self.route = route
         self.pools = pools
         super.init(exchange, raw)
     }
 
     /// Looks up the file on the thread pool, then resumes the request.
-    func askDisk(now: UInt64) {
-        guard let folder = self.route.files else { return }
-        let (exchange, question) = (self.exchange, self.question)
+    func lookUpFile(now: UInt64) {
+        guard let directory = self.route.files else { return }
+        let (exchange, query) = (self.exchange, self.query)
         let eventLoop = exchange.worker.eventLoop
-        exchange.armForFile(now: now)
+        exchange.setFileDeadline(now: now)
         Self.threads.submit { _ in
-            let found = Result { () throws(StaticFileError) in try folder.answer(question, mayWait: true) }
+            let found = Result { () throws(StaticFileError) in try directory.response(query, mayBlock: true) }
             eventLoop.execute { self.end(found) }
         }
     }
 
     private func end(_ found: Result<FileResponse, StaticFileError>) {
-        self.goOn { exchange, raw in
+        self.resume { exchange, raw in
             let destination =
-                exchange.destination(with: found, raw) ?? exchange.leadOn(by: self.route, to: self.pools, raw)
+                exchange.destination(with: found, raw) ?? exchange.resolveTarget(by: self.route, to: self.pools, raw)
             return exchange.prepare(for: destination, raw)
         }
     }
@@ -58,7 +58,7 @@ final class SuspendedFileRequest: SuspendedRequest, @unchecked Sendable {
 
 extension FileBody {
     /// Runs `work` on the thread pool, then calls `then` on the event loop.
-    static func wait(
+    static func runBlocking(
         on eventLoop: any EventLoop,
         _ work: @escaping @Sendable () -> Void,
         then: @escaping @Sendable () -> Void
@@ -74,40 +74,40 @@ extension Exchange {
     /// Whether the response is waiting for disk I/O.
     var awaitsDisk: Bool {
         guard let extras = self.extras else { return false }
-        if case .file = extras.pause { return true }
+        if case .file = extras.suspension { return true }
         return extras.file?.awaitsDisk == true
     }
 
     /// Sets the idle timeout of a file response, which covers both the disk and the client.
-    func armForFile(now: UInt64) {
+    func setFileDeadline(now: UInt64) {
         let timeout = self.route?.idleTimeout ?? self.connection.listener.settings.idleTimeout
-        self.connection.arm(.exchange, now: now, after: timeout)
+        self.connection.setDeadline(.exchange, now: now, after: timeout)
     }
 
     /// Serves a request from the route's directory, or returns nil to fall back to the route's target.
     func findFile(for route: RouteActions, among pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination? {
-        guard let folder = route.files else { return nil }
+        guard let directory = route.files else { return nil }
         guard self.method == .get || self.method == .head else {
-            return route.hasOnlyFiles ? .answer(.error(405, field: "Allow: GET, HEAD\r\n")) : nil
+            return route.hasOnlyFiles ? .response(.error(405, header: "Allow: GET, HEAD\r\n")) : nil
         }
         let view = self.view(raw)
-        let changes = self.extras?.written?.requestChanges ?? route.settings.requestChanges
+        let changes = self.extras?.rendered?.requestChanges ?? route.settings.requestChanges
         let path = changes?.filePath(for: view.path) ?? Array(view.path)
-        let isCompressed = self.answerRules?.compression != nil
-        let question = StaticFileLookup(
-            path: path.withUnsafeBytes { RequestPath.compared($0) },
+        let isCompressed = self.responseRules?.compression != nil
+        let query = StaticFileLookup(
+            path: path.withUnsafeBytes { RequestPath.normalized($0) },
             isHead: self.method == .head,
             isStreamed: isCompressed
         ) { name in
-            let value = self.parser.list(of: name, in: raw)
+            let value = self.parser.joinedValues(of: name, in: raw)
             guard isCompressed, !value.isEmpty, "\(name)" == "if-none-match" else { return value }
-            self.useExtras().knownTags = value
+            self.ensureExtras().clientETags = value
             return value.withUnsafeBytes { CompressedETag.originals(of: $0) } ?? value
         }
-        let found = Result { () throws(StaticFileError) in try self.worker.files.answer(question, of: folder, on: self.worker)
+        let found = Result { () throws(StaticFileError) in try self.worker.files.response(query, of: directory, on: self.worker)
         }
-        if case .failure(.wouldWait) = found {
-            return self.hold(.file(SuspendedFileRequest(self, raw, question, route, pools)))
+        if case .failure(.wouldBlock) = found {
+            return self.suspend(.file(SuspendedFileRequest(self, raw, query, route, pools)))
         }
         return self.destination(with: found, raw)
     }
@@ -118,21 +118,21 @@ extension Exchange {
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination? {
         switch found {
-        case .success(.small(let status, let head, let body)):
-            return .answer(RouteResponse(status: status, head: head, body: body))
-        case .success(.large(let status, let head, let file, let part)):
+        case .success(.buffered(let status, let head, let body)):
+            return .response(RouteResponse(status: status, head: head, body: body))
+        case .success(.streamed(let status, let head, let file, let part)):
             return .file(RouteResponse(status: status, head: head), FileBody(file, part))
-        case .success(.folder): return .answer(.folder(self.view(raw)))
+        case .success(.directoryRedirect): return .response(.directoryRedirect(self.view(raw)))
         case .failure(.missing): return nil
         case .failure(.forbidden): return self.fail(403, because: EACCES)
-        case .failure(.tooManyOpen): return .refusal(RequestRejection(.resourcesExhausted))
-        case .failure(.wouldWait): return self.fail(503, because: EAGAIN)
+        case .failure(.tooManyOpen): return .rejection(RequestRejection(.resourcesExhausted))
+        case .failure(.wouldBlock): return self.fail(503, because: EAGAIN)
         case .failure(.failed(let code)): return self.fail(500, because: code)
         }
     }
 
     private func fail(_ status: Int, because code: CInt) -> RequestDestination {
-        self.useExtras().fault = InvalidResponseError("cannot read file: \(String(cString: strerror(code)))")
-        return .answer(.error(status))
+        self.ensureExtras().errorDetail = InvalidResponseError("cannot read file: \(String(cString: strerror(code)))")
+        return .response(.error(status))
     }
 }

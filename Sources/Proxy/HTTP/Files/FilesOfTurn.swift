@@ -7,26 +7,26 @@ import Files
 /// because it is read in a later iteration.
 final class PerIterationFileCache: SocketSource {
     private struct Key: Hashable {
-        let folder: ObjectIdentifier
+        let directory: ObjectIdentifier
         let path: [UInt8]
         let codings: [UInt8]
     }
 
-    private static let countMax = 64
-    private var answers: [Key: FileResponse] = [:]
+    private static let maxCount = 64
+    private var responses: [Key: FileResponse] = [:]
 
     /// Looks up a file without blocking on the disk.
-    func answer(_ question: StaticFileLookup, of folder: StaticFileServer, on worker: Worker) throws(StaticFileError) -> FileResponse {
-        guard question.isPlain else { return try folder.answer(question, mayWait: false) }
-        let wanted = Key(folder: ObjectIdentifier(folder), path: question.path, codings: question.codings)
-        if let known = self.answers[wanted] { return known }
-        let answer = try folder.answer(question, mayWait: false)
-        if case .small = answer, self.answers.count < Self.countMax {
-            self.answers[wanted] = answer
-            if self.answers.count == 1 { worker.tellAtTurnEnd(self) }
+    func response(_ query: StaticFileLookup, of directory: StaticFileServer, on worker: Worker) throws(StaticFileError) -> FileResponse {
+        guard query.isPlainGet else { return try directory.response(query, mayBlock: false) }
+        let key = Key(directory: ObjectIdentifier(directory), path: query.path, codings: query.acceptEncoding)
+        if let known = self.responses[key] { return known }
+        let response = try directory.response(query, mayBlock: false)
+        if case .buffered = response, self.responses.count < Self.maxCount {
+            self.responses[key] = response
+            if self.responses.count == 1 { worker.notifyAtIterationEnd(self) }
         }
-        return answer
+        return response
     }
 
-    override func turnEnded() { self.answers.removeAll(keepingCapacity: true) }
+    override func iterationEnded() { self.responses.removeAll(keepingCapacity: true) }
 }

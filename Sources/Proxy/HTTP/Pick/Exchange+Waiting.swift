@@ -4,16 +4,16 @@ import Routing
 
 /// Queueing for a backend with free capacity.
 extension Exchange: PoolWaiter {
-    var cameAt: UInt64 { self.record.started }
+    var arrivalTime: UInt64 { self.record.started }
     var isWaiting: Bool {
         get { self.queueLinks.isWaiting }
         set { self.queueLinks.isWaiting = newValue }
     }
-    var waitingAfter: (any PoolWaiter)? {
+    var nextWaiter: (any PoolWaiter)? {
         get { self.queueLinks.after }
         set { self.queueLinks.after = newValue }
     }
-    var waitingBefore: (any PoolWaiter)? {
+    var previousWaiter: (any PoolWaiter)? {
         get { self.queueLinks.before }
         set { self.queueLinks.before = newValue }
     }
@@ -21,7 +21,7 @@ extension Exchange: PoolWaiter {
     func retryPick() -> Bool {
         guard let pool = self.pool, self.isWaiting else { return true }
         let now = self.worker.now
-        guard !self.awaitsReturn else {
+        guard !self.awaitsRecovery else {
             self.leaveQueue()
             self.tried = TriedBackends()
             self.pick(from: pool, now: now)
@@ -36,7 +36,7 @@ extension Exchange: PoolWaiter {
             return false
         case .none:
             pool.dequeue(self)
-            self.lackBackend(in: pool, because: self.extras?.reasonBefore ?? .noBackend, now: now)
+            self.handleNoBackend(in: pool, because: self.extras?.priorFailure ?? .noBackend, now: now)
             return true
         }
     }
@@ -46,7 +46,7 @@ extension Exchange: PoolWaiter {
         self.leaveQueue()
         let now = self.worker.now
         guard let successor else {
-            self.answer(.noBackend, now: now)
+            self.respond(.noBackend, now: now)
             return
         }
         self.changePool(to: successor)
@@ -66,7 +66,7 @@ extension Exchange: PoolWaiter {
     ///
     /// Without a session, it prefers an available backend to which the client has a pinned connection.
     func acquire(from pool: LoopPool, now: UInt64) -> BackendPick {
-        if pool.keepsApart, self.session?.home == nil, let home = self.connection.login?.backend(in: pool),
+        if pool.hasDedicatedConnections, self.session?.stickyBackend == nil, let home = self.connection.pinnedConnections?.backend(in: pool),
             case .backend(let lease) = pool.acquire(session: home, tried: self.tried, now: now)
         {
             return .backend(lease)
@@ -91,19 +91,19 @@ extension Exchange: PoolWaiter {
             return
         }
         guard pool.enqueue(self) else {
-            self.answer(.queueFull, now: now)
+            self.respond(.queueFull, now: now)
             return
         }
-        self.extras?.awaited = nil
-        if reason != .noBackend { self.useExtras().reasonBefore = reason }
+        self.extras?.recoveryWait = nil
+        if reason != .noBackend { self.ensureExtras().priorFailure = reason }
         self.machine.queued()
-        self.connection.arm(.exchange, now: now, after: pool.settings.queueTimeout)
+        self.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
         if pool.isRetired {
             self.move(to: pool.successor)
             return
         }
         // A slot may have become free between the pick and entering the queue, and nothing else would wake this request.
-        pool.offerRoom()
+        pool.dispatchQueued()
     }
 }
 
@@ -117,30 +117,30 @@ extension Exchange {
     }
 
     /// Whether the request waits for a backend to recover rather than for free capacity.
-    var awaitsReturn: Bool { self.isWaiting && self.extras?.awaited != nil }
+    var awaitsRecovery: Bool { self.isWaiting && self.extras?.recoveryWait != nil }
 
     /// Waits for a backend to recover if that is possible; otherwise sends an error response.
-    func lackBackend(in pool: LoopPool, because latest: LocalResponseReason, now: UInt64) {
-        let awaited = self.extras?.awaited
+    func handleNoBackend(in pool: LoopPool, because latest: LocalResponseReason, now: UInt64) {
+        let awaited = self.extras?.recoveryWait
         // The last connect error is more informative than "no backend".
         let reason = latest == .noBackend ? awaited?.reason ?? latest : latest
-        guard pool.present.mayRecover || latest != .noBackend,
-            let until = awaited?.until ?? self.returnDeadline(in: pool, after: reason, now: now), until > now,
+        guard pool.currentSnapshot.mayRecover || latest != .noBackend,
+            let until = awaited?.until ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
             self.machine.mayAwaitBackend, !self.connection.input.isClosed,
-            pool.awaitReturn(self, isAgain: awaited != nil, now: now)
+            pool.awaitRecovery(self, hasWaited: awaited != nil, now: now)
         else {
-            self.answer(reason, now: now)
+            self.respond(reason, now: now)
             return
         }
-        self.useExtras().awaited = RecoveryWait(until: until, reason: reason)
+        self.ensureExtras().recoveryWait = RecoveryWait(until: until, reason: reason)
         self.machine.awaitsBackend()
-        self.connection.arm(.exchange, now: now, after: until - now)
+        self.connection.setDeadline(.exchange, now: now, after: until - now)
         if pool.isRetired { self.move(to: pool.successor) }
     }
 
     /// Returns how long to wait for recovery after this failure, or nil if waiting cannot help.
-    private func returnDeadline(in pool: LoopPool, after reason: LocalResponseReason, now: UInt64) -> UInt64? {
-        let end = now &+ (RetryHandler.plan(for: self, pool)?.wait ?? RetryPolicy.usualWait)
+    private func recoveryDeadline(in pool: LoopPool, after reason: LocalResponseReason, now: UInt64) -> UInt64? {
+        let end = now &+ (RetryHandler.plan(for: self, pool)?.backendWait ?? RetryPolicy.defaultWait)
         switch reason {
         case .noBackend, .connectionRefused, .backendUnreachable: return end
         // Subtract the time already spent connecting.
@@ -150,11 +150,11 @@ extension Exchange {
     }
 
     /// The error to report if the wait times out.
-    var reasonOfWaiting: LocalResponseReason {
-        self.awaitsReturn ? self.extras?.awaited?.reason ?? .noBackend : .queueTimeout
+    var waitTimeoutReason: LocalResponseReason {
+        self.awaitsRecovery ? self.extras?.recoveryWait?.reason ?? .noBackend : .queueTimeout
     }
 
     func leaveQueue() {
-        if self.awaitsReturn { self.pool?.returnWatch?.remove(self) } else { self.pool?.dequeue(self) }
+        if self.awaitsRecovery { self.pool?.recoveryQueue?.remove(self) } else { self.pool?.dequeue(self) }
     }
 }

@@ -10,54 +10,54 @@ import Routing
 /// backend connection.
 enum RequestBuffering {
     /// The buffer limit per body, sized to fit uploads from phones.
-    static let sizeMax = 16 << 20
+    static let maxSize = 16 << 20
 
     /// Whether the body is read before a backend is picked, for buffering or for routing.
-    static func holdsBody(of exchange: Exchange, _ pool: LoopPool) -> Bool {
-        (pool.settings.buffersRequests && !exchange.requestBody.isComplete) || exchange.extras?.waitingBytes ?? 0 > 0
+    static func buffersBody(of exchange: Exchange, _ pool: LoopPool) -> Bool {
+        (pool.settings.buffersRequests && !exchange.requestBody.isComplete) || exchange.extras?.bufferedBodyBytes ?? 0 > 0
     }
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
     static func begin(_ exchange: Exchange, for pool: LoopPool) -> Bool {
         guard pool.settings.buffersRequests, exchange.machine.request == .receivingBody else { return false }
-        let extras = exchange.useExtras()
+        let extras = exchange.ensureExtras()
         // A body that was inspected to find the route is buffered already.
-        guard extras.waitingBytes == 0 else { return false }
-        extras.pause = .body(exchange.requestBody)
+        guard extras.bufferedBodyBytes == 0 else { return false }
+        extras.suspension = .body(exchange.requestBody)
         return true
     }
 
     /// Scans newly received body bytes.
     ///
     /// Returns false if more are needed or the exchange has ended.
-    static func gather(_ exchange: Exchange) -> Bool {
-        guard let extras = exchange.extras, case .body(var body)? = extras.pause, let pool = exchange.pool,
+    static func bufferInput(_ exchange: Exchange) -> Bool {
+        guard let extras = exchange.extras, case .body(var body)? = extras.suspension, let pool = exchange.pool,
             var rest = exchange.connection.input.bytes
         else { return false }
-        extras.pause = nil
+        extras.suspension = nil
         let worker = exchange.worker
         let now = worker.now
-        rest.moveReaderIndex(forwardBy: extras.waitingBytes)
+        rest.moveReaderIndex(forwardBy: extras.bufferedBodyBytes)
         let before = rest.readableBytes
         let result = body.read(&rest, as: .plain) { _ in }
         let count = before - rest.readableBytes
-        extras.waitingBytes += count
-        worker.heldBytes += count
+        extras.bufferedBodyBytes += count
+        worker.bufferedBytes += count
         if result == .failed {
-            exchange.answer(.malformedBody, now: now)
+            exchange.respond(.malformedBody, now: now)
             return false
         }
-        if body.payloadBytes > exchange.bodySizeMax {
-            exchange.answer(.bodyTooLarge, now: now)
+        if body.payloadBytes > exchange.maxBodySize {
+            exchange.respond(.bodyTooLarge, now: now)
             return false
         }
-        guard result == .complete || extras.waitingBytes > self.sizeMax || !worker.mayGather else {
-            extras.pause = .body(body)
-            guard SlowClientGuard.keepsSending(exchange, body.payloadBytes, now: now) else {
-                exchange.answer(.bodyTimeout, now: now)
+        guard result == .complete || extras.bufferedBodyBytes > self.maxSize || !worker.canBufferOptionally else {
+            extras.suspension = .body(body)
+            guard SlowClientGuard.checkUploadRate(exchange, body.payloadBytes, now: now) else {
+                exchange.respond(.bodyTimeout, now: now)
                 return false
             }
-            exchange.connection.arm(.exchange, now: now, after: exchange.bodyTimeout)
+            exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyTimeout)
             return false
         }
         exchange.dispatch(to: pool, now: now)
@@ -67,8 +67,8 @@ enum RequestBuffering {
     /// Replaces chunked encoding with `Content-Length` on a fully buffered body.
     ///
     /// Many applications, such as WSGI and CGI ones, cannot read chunked requests.
-    static func sayLength(of exchange: Exchange) {
-        guard let extras = exchange.extras, extras.waitingBytes > 0, exchange.machine.request == .receivingBody,
+    static func convertToContentLength(of exchange: Exchange) {
+        guard let extras = exchange.extras, extras.bufferedBodyBytes > 0, exchange.machine.request == .receivingBody,
             exchange.requestBody.announcedLength == nil, var rest = exchange.connection.input.bytes
         else { return }
         var (body, payload) = (exchange.requestBody, ByteBuffer())
@@ -77,14 +77,14 @@ enum RequestBuffering {
             !self.hasTrailers(whole.readableBytesView.dropLast(rest.readableBytes))
         else { return }
         let length = payload.readableBytes
-        let heldBefore = extras.heldBytes
-        extras.waitingBytes = length
+        let heldBefore = extras.bufferedBytes
+        extras.bufferedBodyBytes = length
         if let head = exchange.requestHead.take() {
             exchange.requestHead = Self.head(head, length: length)
-            exchange.worker.buffers.giveBack(head)
+            exchange.worker.buffers.recycle(head)
         }
         extras.mirror?.changeHead { Self.head($0, length: length) }
-        exchange.worker.heldBytes += extras.heldBytes - heldBefore
+        exchange.worker.bufferedBytes += extras.bufferedBytes - heldBefore
         payload.writeBuffer(&rest)
         exchange.connection.input.bytes = payload.readableBytes > 0 ? payload : nil
         exchange.requestBody = BodyReader(RequestFraming.length(UInt64(length)))

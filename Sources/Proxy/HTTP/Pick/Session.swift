@@ -14,7 +14,7 @@ final class SessionAffinity {
     /// The state parsed from the request's cookies.
     private(set) var cookies: StickySession
     /// The session's backend, retained even if it is removed from the pool.
-    private(set) var home: LoopBackend?
+    private(set) var stickyBackend: LoopBackend?
     /// Whether the client speaks TLS.
     private let isSecure: Bool
     /// The cookie's `Domain`, if it depends on the request.
@@ -24,22 +24,22 @@ final class SessionAffinity {
     init(of request: RequestView, in table: StickyTable, of pool: LoopPool) {
         var cookies = table.read(request.parser, request.bytes, now: WallClock.seconds)
         var index = cookies.backend
-        if !cookies.entry.isEmpty {
-            let able = cookies.entry.filter { pool.present.isUsable[$0] }
-            let key = cookies.substituteKey ?? pool.worker.random.next()
-            index = table.choice(of: able.isEmpty ? cookies.entry : able, key: key)
-            cookies.isOld = true
+        if !cookies.entryBackends.isEmpty {
+            let usable = cookies.entryBackends.filter { pool.currentSnapshot.isUsable[$0] }
+            let key = cookies.fallbackKey ?? pool.worker.random.next()
+            index = table.chooseBackend(of: usable.isEmpty ? cookies.entryBackends : usable, key: key)
+            cookies.needsRenewal = true
         }
         self.cookies = cookies
-        self.home = index.map { pool.backends[$0] }
-        if let index, !pool.present.table.takesNewWork(index) {
-            let key = table.isOwn ? cookies.key(of: request.client) : cookies.substituteKey
-            let home = pool.backends[index]
-            if home.sessions == nil { home.sessions = RecentSessions() }
-            home.sessions?.insert(key ?? 0, now: WallClock.seconds)
+        self.stickyBackend = index.map { pool.backends[$0] }
+        if let index, !pool.currentSnapshot.table.takesNewWork(index) {
+            let key = table.isProxyCookie ? cookies.key(of: request.client) : cookies.fallbackKey
+            let stickyBackend = pool.backends[index]
+            if stickyBackend.sessions == nil { stickyBackend.sessions = RecentSessions() }
+            stickyBackend.sessions?.insert(key ?? 0, now: WallClock.seconds)
         }
         self.isSecure = request.client.isSecure
-        self.domain = table.hasDomain ? table.domain(for: request) : []
+        self.domain = table.hasDynamicDomain ? table.domain(for: request) : []
     }
 
     /// Calls `body` with a rewrite that also strips Apus's sticky cookie, or its tag in the application's cookie.
@@ -54,7 +54,7 @@ final class SessionAffinity {
         }
         table.name.withUnsafeBytes { name in
             var rewrite = rewrite
-            rewrite.cookie = table.isOwn ? .remove(name) : .untag(name)
+            rewrite.cookie = table.isProxyCookie ? .remove(name) : .untag(name)
             body(rewrite)
         }
     }
@@ -63,17 +63,17 @@ final class SessionAffinity {
     ///
     /// `key` is the request's hash key, used for the fallback in a hashing pool.
     func acquire(from pool: LoopPool, key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
-        if let home = self.home {
-            switch pool.acquire(session: home, tried: tried, now: now) {
+        if let stickyBackend = self.stickyBackend {
+            switch pool.acquire(session: stickyBackend, tried: tried, now: now) {
             case .backend(let lease):
                 self.cookies.result = .kept
                 return .backend(lease)
             // The whole pool is full, so no other backend has a slot either; wait for the session's backend.
             case .full: return .full
-            case .none: self.cookies.result = pool.whyNotSession(home, tried: tried)
+            case .none: self.cookies.result = pool.stickyMissReason(stickyBackend, tried: tried)
             }
         }
-        if let substitute = self.cookies.substituteKey {
+        if let substitute = self.cookies.fallbackKey {
             return pool.acquire(substituteKey: substitute, tried: tried, now: now)
         }
         return pool.acquire(key: key, tried: tried, now: now)
@@ -83,8 +83,8 @@ final class SessionAffinity {
     ///
     /// Queued requests cannot use such a backend, so this one may bypass the queue.
     func acquireReserved(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
-        guard let home = self.home, let index = home.index, !pool.present.table.takesNewWork(index),
-            case .backend(let lease) = pool.acquire(session: home, tried: tried, now: now)
+        guard let stickyBackend = self.stickyBackend, let index = stickyBackend.index, !pool.currentSnapshot.table.takesNewWork(index),
+            case .backend(let lease) = pool.acquire(session: stickyBackend, tried: tried, now: now)
         else { return nil }
         self.cookies.result = .kept
         return lease
@@ -94,20 +94,20 @@ final class SessionAffinity {
     ///
     /// That pool must also be sticky.
     func move(to successor: LoopPool) {
-        guard let home = self.home else { return }
-        self.home = successor.backends.first { $0.shared === home.shared }
-        if self.home == nil { self.cookies.result = .removed }
+        guard let stickyBackend = self.stickyBackend else { return }
+        self.stickyBackend = successor.backends.first { $0.shared === stickyBackend.shared }
+        if self.stickyBackend == nil { self.cookies.result = .removed }
     }
 
     /// Adds the sticky cookie to the response head at `start`, unless the client already has it.
     func addCookie(at backend: LoopBackend?, to output: inout ByteBuffer, from start: Int, pool: LoopPool) {
         // A backend that has left the pool gets no more sessions.
         guard let table = pool.roster.sticky, let index = backend?.index else { return }
-        let isHome = self.home === backend
-        pool.metrics.countSession(isHome ? .kept : self.cookies.result)
-        if table.isOwn {
-            guard !self.cookies.isKnownElsewhere, !isHome || self.cookies.isOld else { return }
-            let lines = table.lines(
+        let isStickyBackend = self.stickyBackend === backend
+        pool.metrics.countSession(isStickyBackend ? .kept : self.cookies.result)
+        if table.isProxyCookie {
+            guard !self.cookies.isKnownElsewhere, !isStickyBackend || self.cookies.needsRenewal else { return }
+            let lines = table.responseHeaders(
                 backend: index,
                 now: WallClock.seconds,
                 isSecure: self.isSecure,

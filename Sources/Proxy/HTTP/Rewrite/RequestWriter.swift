@@ -45,7 +45,7 @@ enum RequestWriter {
         to output: inout ByteBuffer
     ) {
         if let span = exchange.span {
-            ExchangeTracing.pass(span, by: rewrite) { self.append($0, raw, exchange.parser, to: &output) }
+            ExchangeTracing.propagate(span, by: rewrite) { self.append($0, raw, exchange.parser, to: &output) }
         } else {
             self.append(rewrite, raw, exchange.parser, to: &output)
         }
@@ -57,7 +57,7 @@ enum RequestWriter {
         _ parser: HeadParser,
         to output: inout ByteBuffer
     ) {
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.requestRewriteBound(rewrite)) {
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.rewrittenRequestSizeMax(rewrite)) {
             parser.writeRequest(raw, rewrite, into: $0)
         }
     }
@@ -83,16 +83,16 @@ enum RequestWriter {
                 closeUpstream: closeUpstream
             )
             rewrite.maxForwards = maxForwards
-            rewrite.loopMark = HopLimits.mark(of: exchange, pool)
+            rewrite.loopToken = HopLimits.loopToken(of: exchange, pool)
             if let via = connection.listener.settings.via {
                 rewrite.via = via[exchange.version].bytes
             }
             if let route = exchange.route { rewrite.changes = route.requestChanges }
-            if let written = exchange.extras?.written?.requestChanges { rewrite.changes = written }
+            if let written = exchange.extras?.rendered?.requestChanges { rewrite.changes = written }
             if let changes = forwarding.changes { rewrite.changes = changes }
-            rewrite.dropsExpect = forwarding.answersExpect
-            if forwarding.hasSplitCookie { rewrite.ownCookie = SplitCookie.nameBytes }
-            if let origin = connection.origin, !connection.client.trust.isEmpty {
+            rewrite.dropsExpect = forwarding.handlesExpect
+            if forwarding.hasSplitCookie { rewrite.internalCookie = SplitCookie.nameBytes }
+            if let origin = connection.origin, !connection.client.trustedHeaders.isEmpty {
                 var peer = origin.peerText
                 peer.withUTF8 { peer in
                     rewrite.peerAddress = UnsafeRawBufferPointer(peer)
@@ -100,16 +100,16 @@ enum RequestWriter {
                     if let host = ForwardedClientResolver.host(exchange.parser, in: raw, trusted: trusted) {
                         rewrite.forwardedHost = host
                     }
-                    self.addOwnValues(of: connection, exchange.parser, &rewrite, body)
+                    self.addConnectionValues(of: connection, exchange.parser, &rewrite, body)
                 }
             } else {
-                self.addOwnValues(of: connection, exchange.parser, &rewrite, body)
+                self.addConnectionValues(of: connection, exchange.parser, &rewrite, body)
             }
         }
     }
 
     /// Adds the client certificate, and a fallback host if the request has none.
-    private static func addOwnValues(
+    private static func addConnectionValues(
         of connection: ClientConnection,
         _ parser: HeadParser,
         _ rewrite: inout RequestRewrite,
@@ -121,7 +121,7 @@ enum RequestWriter {
             if parser.request.hasHost {
                 body(rewrite)
             } else {
-                let asked = connection.origin?.introduction?.authority.map { Array($0.utf8) }
+                let asked = connection.origin?.proxyHeader?.authority.map { Array($0.utf8) }
                 (asked ?? connection.listener.settings.fallbackHost).withUnsafeBytes { host in
                     rewrite.fallbackHost = host
                     body(rewrite)
@@ -135,33 +135,33 @@ extension Exchange {
     /// Returns the route's request changes plus the identity headers, or nil if the route's changes suffice.
     ///
     /// Identity headers sent by the client are replaced with the authenticated values.
-    func changes(telling proven: IdentityHeaders, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
+    func changes(adding identity: IdentityHeaders, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
         let parser = self.parser
         var sent: [String] = []
-        for index in 0..<parser.fieldCount {
-            let name = parser.field(index).name.slice(of: raw)
-            if proven.names.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
+        for index in 0..<parser.headerCount {
+            let name = parser.header(index).name.slice(of: raw)
+            if identity.names.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
         }
-        let changes = self.extras?.written?.requestChanges ?? self.route?.requestChanges
-        let all = proven.lines.all
-        if changes == nil, sent.isEmpty { return all.isEmpty ? nil : proven.lines.onlyChanges }
+        let changes = self.extras?.rendered?.requestChanges ?? self.route?.requestChanges
+        let all = identity.lines.all
+        if changes == nil, sent.isEmpty { return all.isEmpty ? nil : identity.lines.requestChanges }
         // Headers set by the route take precedence; their templates may use the identity.
         let lines = changes.map { changes in all.filter { !changes.replaces($0.name) } } ?? all
         guard !sent.isEmpty || !lines.isEmpty else { return nil }
         let isAsPrepared = sent.isEmpty && lines.count == all.count
-        let fields =
-            isAsPrepared ? proven.lines.changes : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
-        return RequestChanges(changes, followedBy: fields)
+        let headers =
+            isAsPrepared ? identity.lines.changes : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
+        return RequestChanges(changes, followedBy: headers)
     }
 
     /// Decides which trailers of a chunked request are forwarded.
     func expectTrailers(_ raw: UnsafeRawBufferPointer, for pool: LoopPool) {
         var rules = TrailerRules()
         rules.limits = self.connection.listener.settings.headLimits
-        rules.areApart = pool.settings.isHTTP2
-        self.requestBody.follow(rules)
-        let proven = self.proven?.names ?? HeaderNameSet()
-        guard self.parser.request.connectionNamesFields || !proven.isEmpty else { return }
-        self.useExtras().requestHopNames = self.parser.connectionNames(in: raw).union(proven)
+        rules.staySeparateFromHeaders = pool.settings.isHTTP2
+        self.requestBody.setTrailerRules(rules)
+        let identity = self.identityHeaders?.names ?? HeaderNameSet()
+        guard self.parser.request.connectionListsHeaders || !identity.isEmpty else { return }
+        self.ensureExtras().requestHopNames = self.parser.connectionHeaderNames(in: raw).union(identity)
     }
 }

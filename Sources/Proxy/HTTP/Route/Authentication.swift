@@ -17,11 +17,11 @@ enum Authentication {
         /// The client is authenticated, and the response sets these cookies.
         case admitted(AuthenticatedClient, cookies: [RawHeader] = [])
         /// The request is rejected, with an optional `WWW-Authenticate` challenge.
-        case refused(cause: String, challenge: String?)
+        case rejected(cause: String, challenge: String?)
         /// The client gets this response instead, such as the auth service's or a login redirect.
-        case answered(RouteResponse, cause: String)
+        case customResponse(RouteResponse, cause: String)
         /// Authentication could not be completed for the given reason.
-        case unknown(String)
+        case unavailable(String)
     }
 
     /// The result of the synchronous part of authentication.
@@ -30,92 +30,92 @@ enum Authentication {
         /// The credential must be verified.
         ///
         /// If it is nil, the `forward_auth` service decides.
-        case open(PresentedCredential?)
+        case needsVerification(PresentedCredential?)
         /// The OIDC provider or other cluster members must be queried.
-        case awaited(@Sendable () async -> Verdict)
+        case pending(@Sendable () async -> Verdict)
     }
 
     /// Extracts the request's credential and looks for a cached result.
     ///
     /// `token` is the value of the token query parameter, if any.
-    static func look(
+    static func lookUp(
         at request: RequestView,
         token: [UInt8]?,
         cookies: OIDCCookies,
-        by gate: RouteAccessPolicy.AuthMethod,
+        by auth: RouteAccessPolicy.AuthMethod,
         now: UInt64
     ) -> LookupResult {
-        if case .signIn(let gate) = gate,
-            let finding = gate.look(
+        if case .oidc(let auth) = auth,
+            let lookup = auth.lookUp(
                 at: request,
                 cookies: cookies,
-                hasToken: gate.tokens?.proof(in: request, token: token) != nil
+                hasToken: auth.jwt?.credential(in: request, token: token) != nil
             )
         {
-            return finding
+            return lookup
         }
-        guard let gate = gate.proofs else { return .open(nil) }
-        guard let proof = gate.proof(in: request, token: token) else {
-            return .known(.refused(cause: Self.noCredentials, challenge: gate.challenge(isWrong: false)))
+        guard let auth = auth.authenticator else { return .needsVerification(nil) }
+        guard let credential = auth.credential(in: request, token: token) else {
+            return .known(.rejected(cause: Self.noCredentials, challenge: auth.challenge(hadCredential: false)))
         }
-        return switch gate.findings.finding(of: proof, now: now) {
-        case .good(let found)?: .known(.admitted(found ?? proof.client))
-        case .bad(let cause)?: .known(.refused(cause: cause, challenge: gate.challenge(isWrong: true)))
-        case .unclear?, nil: .open(proof)
+        return switch auth.authCache.cachedResult(of: credential, now: now) {
+        case .valid(let found)?: .known(.admitted(found ?? credential.client))
+        case .invalid(let cause)?: .known(.rejected(cause: cause, challenge: auth.challenge(hadCredential: true)))
+        case .unavailable?, nil: .needsVerification(credential)
         }
     }
 
     // MARK: Waiting
 
     /// Starts the asynchronous authentication of a suspended request.
-    static func ask(about held: SuspendedAuthRequest, now: UInt64) {
-        let exchange = held.exchange
+    static func verify(about suspended: SuspendedAuthRequest, now: UInt64) {
+        let exchange = suspended.exchange
         // No deadline is needed: the check has its own timeout and always calls back.
         exchange.worker.timers.clear(exchange.connection)
         let eventLoop = exchange.worker.eventLoop
-        switch held.finding {
-        case .known(let verdict): self.end(held, verdict)
-        case .awaited(let find):
+        switch suspended.lookup {
+        case .known(let verdict): self.resume(suspended, verdict)
+        case .pending(let find):
             Task {
                 let verdict = await find()
-                eventLoop.execute { self.end(held, verdict) }
+                eventLoop.execute { self.resume(suspended, verdict) }
             }
-        case .open(let proof?):
-            guard let gate = held.route?.access.gate?.proofs else { return }
-            gate.findings.examine(proof, of: exchange.connection.client.address, now: now) { finding in
+        case .needsVerification(let credential?):
+            guard let auth = suspended.route?.access.authMethod?.authenticator else { return }
+            auth.authCache.verify(credential, of: exchange.connection.client.address, now: now) { lookup in
                 eventLoop.execute {
-                    switch finding {
-                    case .good(let found)?: self.end(held, .admitted(found ?? proof.client))
-                    case .bad(let cause)?:
-                        self.end(held, .refused(cause: cause, challenge: gate.challenge(isWrong: true)))
-                    case .unclear(let cause)?: self.end(held, .unknown(cause))
-                    case nil: self.end(held, .unknown("too many pending credential checks"))
+                    switch lookup {
+                    case .valid(let found)?: self.resume(suspended, .admitted(found ?? credential.client))
+                    case .invalid(let cause)?:
+                        self.resume(suspended, .rejected(cause: cause, challenge: auth.challenge(hadCredential: true)))
+                    case .unavailable(let cause)?: self.resume(suspended, .unavailable(cause))
+                    case nil: self.resume(suspended, .unavailable("too many pending credential checks"))
                     }
                 }
             }
-        case .open(nil):
-            guard case .service(let service)? = held.route?.access.gate else { return }
-            let question = held.withView { service.question(about: $0) }
+        case .needsVerification(nil):
+            guard case .forwardAuth(let service)? = suspended.route?.access.authMethod else { return }
+            let subrequest = suspended.withView { service.subrequest(about: $0) }
             let client = exchange.connection
-            SubrequestConnection.send(question, for: client, by: service.listener(client.listener)) { bytes in
-                guard held.isWaiting else { return }
-                let answer = bytes.flatMap { ForwardAuthResponse($0, parser: exchange.parser) }
-                guard let answer else {
-                    self.end(held, .unknown("no response from auth service"))
+            SubrequestConnection.send(subrequest, for: client, by: service.listener(client.listener)) { bytes in
+                guard suspended.isWaiting else { return }
+                let response = bytes.flatMap { ForwardAuthResponse($0, parser: exchange.parser) }
+                guard let response else {
+                    self.resume(suspended, .unavailable("no response from auth service"))
                     return
                 }
-                self.end(held, held.withView { service.verdict(answer, about: $0) })
+                self.resume(suspended, suspended.withView { service.verdict(response, about: $0) })
             }
         }
     }
 
     /// Resumes the request with the authentication result.
-    private static func end(_ held: SuspendedAuthRequest, _ verdict: Verdict) {
-        held.goOn { exchange, raw in
-            let destination = exchange.enter(held.route, verdict, raw)
+    private static func resume(_ suspended: SuspendedAuthRequest, _ verdict: Verdict) {
+        suspended.resume { exchange, raw in
+            let destination = exchange.applyAuthVerdict(suspended.route, verdict, raw)
             guard case .admitted = verdict else { return destination }
             let prepared = exchange.prepare(for: destination, raw)
-            if exchange.identity.fields != nil { Accounting.describeAgain(exchange, raw) }
+            if exchange.identity.headers != nil { Accounting.updateIdentityFields(exchange, raw) }
             return prepared
         }
     }
@@ -128,28 +128,28 @@ extension Exchange {
     func withoutToken(
         _ route: RouteMatchResult,
         _ raw: UnsafeRawBufferPointer,
-        _ goOn: (UnsafeRawBufferPointer, _ token: [UInt8]?) -> RequestDestination
+        _ body: (UnsafeRawBufferPointer, _ token: [UInt8]?) -> RequestDestination
     ) -> RequestDestination {
         let listener = self.connection.listener
         guard listener.settings.tokenParameters != nil, self.parser.request.hasQuery,
             case .actions(let index, let group) = route.target,
             let name = listener.access(by: listener.settings.router.actions(index, group: group))?.tokenParameter
-        else { return goOn(raw, nil) }
+        else { return body(raw, nil) }
         let token = QueryPairs(self.parser.request.query.slice(of: raw)).withFirst(name) { $0.map { Array($0) } }
-        guard let token else { return goOn(raw, nil) }
-        return EditedRequestHead.use(without: [name], for: self, raw) { goOn($0, token) }
-            ?? .refusal(RequestRejection(.malformedRequest))
+        guard let token else { return body(raw, nil) }
+        return EditedRequestHead.use(without: [name], for: self, raw) { body($0, token) }
+            ?? .rejection(RequestRejection(.malformedRequest))
     }
 
     /// Calls `body` with secrets removed from the query, for logs and traces.
-    func withShownHead<Result>(
+    func withRedactedHead<Result>(
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result {
         let listener = self.connection.listener
         guard self.parser.request.hasQuery else { return body(raw) }
-        let isStep = listener.settings.signIns?.steps(askedBy: self.view(raw)).isEmpty == false
-        guard let names = isStep ? OIDCLoginFlow.secretParameters : listener.settings.tokenParameters else {
+        let isOIDCEndpoint = listener.settings.oidcAuthenticators?.flows(matching: self.view(raw)).isEmpty == false
+        guard let names = isOIDCEndpoint ? OIDCLoginFlow.secretParameters : listener.settings.tokenParameters else {
             return body(raw)
         }
         return EditedRequestHead.use(without: names, for: self, raw, body) ?? body(raw)
@@ -159,74 +159,74 @@ extension Exchange {
     func hideHostScopedIdentity(_ raw: UnsafeRawBufferPointer, routeAt place: RouteLocation) {
         let listener = self.connection.listener
         guard let names = listener.settings.routes.hostScopedHeaders(for: self.view(raw), at: place) else { return }
-        self.identity.fields = IdentityHeaders(listener.proven, proving: names, .none)
+        self.identity.headers = IdentityHeaders(listener.identityHeaders, adding: names, .none)
     }
 
     /// Authenticates a routed request, suspending it if necessary.
     func authenticate(
         for route: ProtectedRoute,
-        by gate: RouteAccessPolicy.AuthMethod,
+        by auth: RouteAccessPolicy.AuthMethod,
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination {
-        let finding = Authentication.look(
+        let lookup = Authentication.lookUp(
             at: self.view(raw),
             token: token,
             cookies: self.identity.cookies,
-            by: gate,
+            by: auth,
             now: self.worker.now
         )
-        if case .known(let verdict) = finding { return self.enter(route, verdict, raw) }
-        return self.hold(.authentication(SuspendedAuthRequest(self, raw, route: route, finding: finding)))
+        if case .known(let verdict) = lookup { return self.applyAuthVerdict(route, verdict, raw) }
+        return self.suspend(.authentication(SuspendedAuthRequest(self, raw, route: route, lookup: lookup)))
     }
 
     /// Suspends and handles an OIDC callback or logout request, regardless of routes.
     ///
     /// Returns nil for other requests.
-    func takeSignInStep(_ raw: UnsafeRawBufferPointer) -> RequestDestination? {
+    func handleOIDCEndpoint(_ raw: UnsafeRawBufferPointer) -> RequestDestination? {
         let request = self.view(raw)
-        guard let clients = self.connection.listener.settings.signIns?.steps(askedBy: request),
-            let step = clients.first?.step(at: request.path)
+        guard let clients = self.connection.listener.settings.oidcAuthenticators?.flows(matching: request),
+            let step = clients.first?.endpoint(at: request.path)
         else { return nil }
         let visit = OIDCLoginFlow.RequestInfo(request, cookies: self.identity.cookies)
-        let finding = Authentication.LookupResult.awaited { await OIDCLoginFlow.answer(step, visit, by: clients) }
-        return self.hold(.authentication(SuspendedAuthRequest(self, raw, route: nil, finding: finding)))
+        let lookup = Authentication.LookupResult.pending { await OIDCLoginFlow.respond(step, visit, by: clients) }
+        return self.suspend(.authentication(SuspendedAuthRequest(self, raw, route: nil, lookup: lookup)))
     }
 
     /// Returns the request's destination given the authentication result.
-    fileprivate func enter(
+    fileprivate func applyAuthVerdict(
         _ route: ProtectedRoute?,
         _ verdict: Authentication.Verdict,
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination {
         switch verdict {
         case .admitted(let client, let cookies):
-            guard let route else { return .refusal(RequestRejection(.internalError)) }
+            guard let route else { return .rejection(RequestRejection(.internalError)) }
             // From here on, the request has its identity headers.
             self.identity.user = client.user
             let names = route.access.identityNames
             if !names.isEmpty {
-                self.identity.fields = IdentityHeaders(self.proven, proving: names, client.lines)
+                self.identity.headers = IdentityHeaders(self.identityHeaders, adding: names, client.identityHeaders)
             }
-            let destination = self.goOn(by: route, raw)
-            if !cookies.isEmpty { self.changeAnswer(adding: cookies) }
+            let destination = self.continueAuthenticated(by: route, raw)
+            if !cookies.isEmpty { self.modifyResponseHeaders(adding: cookies) }
             return destination
-        case .refused(let cause, let challenge):
-            let extras = self.useExtras()
-            extras.fault = InvalidResponseError(cause)
-            extras.hasFailedToSignIn = challenge != nil && cause != Authentication.noCredentials
-            if let challenge { self.changeAnswer(adding: [("WWW-Authenticate", Array(challenge.utf8))]) }
-            return .refusal(RequestRejection(.unauthorized))
-        case .answered(let answer, let cause):
-            let extras = self.useExtras()
-            extras.fault = InvalidResponseError(cause)
-            extras.hasFailedToSignIn =
-                answer.status == 401 && Authentication.authorization.withFirst(in: self.view(raw)) { $0 != nil }
-            if route == nil, answer.status == 400 || answer.status == 403 { extras.hasFailedToSignIn = true }
-            return .answer(answer)
-        case .unknown(let cause):
-            self.useExtras().fault = InvalidResponseError(cause)
-            return .refusal(RequestRejection(.authUnavailable))
+        case .rejected(let cause, let challenge):
+            let extras = self.ensureExtras()
+            extras.errorDetail = InvalidResponseError(cause)
+            extras.hasFailedLogin = challenge != nil && cause != Authentication.noCredentials
+            if let challenge { self.modifyResponseHeaders(adding: [("WWW-Authenticate", Array(challenge.utf8))]) }
+            return .rejection(RequestRejection(.unauthorized))
+        case .customResponse(let response, let cause):
+            let extras = self.ensureExtras()
+            extras.errorDetail = InvalidResponseError(cause)
+            extras.hasFailedLogin =
+                response.status == 401 && Authentication.authorization.withFirst(in: self.view(raw)) { $0 != nil }
+            if route == nil, response.status == 400 || response.status == 403 { extras.hasFailedLogin = true }
+            return .response(response)
+        case .unavailable(let cause):
+            self.ensureExtras().errorDetail = InvalidResponseError(cause)
+            return .rejection(RequestRejection(.authUnavailable))
         }
     }
 }
@@ -236,11 +236,11 @@ final class SuspendedAuthRequest: SuspendedRequest, @unchecked Sendable {
     /// Nil for an OIDC callback or logout.
     let route: ProtectedRoute?
     /// The pending verification.
-    let finding: Authentication.LookupResult
+    let lookup: Authentication.LookupResult
 
-    init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, route: ProtectedRoute?, finding: Authentication.LookupResult) {
+    init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, route: ProtectedRoute?, lookup: Authentication.LookupResult) {
         self.route = route
-        self.finding = finding
+        self.lookup = lookup
         super.init(exchange, raw)
     }
 }

@@ -10,13 +10,13 @@ enum EditedRequestHead {
     /// The original head is parsed again afterwards, because later steps such as logging use it. Returns nil if the
     /// path cannot be normalized or the result is not a valid request.
     static func use<Result>(
-        _ spelling: PathNormalization,
+        _ normalization: PathNormalization,
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
         let path = exchange.parser.request.path
-        return self.use(for: exchange, raw, in: path, write: { spelling.write(path.slice(of: raw), into: $0) }, body)
+        return self.use(for: exchange, raw, in: path, write: { normalization.write(path.slice(of: raw), into: $0) }, body)
     }
 
     /// Calls `body` with the given query parameters removed.
@@ -29,13 +29,13 @@ enum EditedRequestHead {
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
         let request = exchange.parser.request
-        let rest = QueryPairs(request.query.slice(of: raw)).text(without: names)
+        let rest = QueryPairs(request.query.slice(of: raw)).queryString(without: names)
         let query = rest.isEmpty ? [] : [UInt8(ascii: "?")] + rest
-        let place = ByteRange(from: request.path.end, to: request.target.end)
+        let range = ByteRange(from: request.path.end, to: request.target.end)
         return self.use(
             for: exchange,
             raw,
-            in: place,
+            in: range,
             write: {
                 $0.copyBytes(from: query); return query.count
             },
@@ -49,27 +49,27 @@ enum EditedRequestHead {
     static func use<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        in place: ByteRange,
+        in range: ByteRange,
         write: (UnsafeMutableRawBufferPointer) -> Int?,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
         let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.headLimits)
         defer { _ = parser.parseRequest(raw, limits: limits) }
-        return self.useWithoutRestoring(for: exchange, raw, in: place, write: write, body)
+        return self.useWithoutRestoring(for: exchange, raw, in: range, write: write, body)
     }
 
     /// Calls `body` with a byte range replaced, without parsing the original head again afterwards.
     static func useWithoutRestoring<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        in place: ByteRange,
+        in range: ByteRange,
         write: (UnsafeMutableRawBufferPointer) -> Int?,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
         let parser = exchange.parser
         let limits = exchange.connection.listener.settings.headLimits
         return withUnsafeTemporaryAllocation(byteCount: parser.headLength, alignment: 1) { memory -> Result? in
-            guard let length = self.copy(raw[..<parser.headLength], to: memory, in: place, write: write) else {
+            guard let length = self.copy(raw[..<parser.headLength], to: memory, in: range, write: write) else {
                 return nil
             }
             let head = UnsafeRawBufferPointer(rebasing: memory[..<length])
@@ -82,14 +82,14 @@ enum EditedRequestHead {
     private static func copy(
         _ head: Slice<UnsafeRawBufferPointer>,
         to memory: UnsafeMutableRawBufferPointer,
-        in place: ByteRange,
+        in range: ByteRange,
         write: (UnsafeMutableRawBufferPointer) -> Int?
     ) -> Int? {
-        let rest = UnsafeRawBufferPointer(rebasing: head[place.end...])
-        memory.copyMemory(from: UnsafeRawBufferPointer(rebasing: head[..<place.offset]))
-        let written = UnsafeMutableRawBufferPointer(rebasing: memory[place.offset...])
+        let rest = UnsafeRawBufferPointer(rebasing: head[range.end...])
+        memory.copyMemory(from: UnsafeRawBufferPointer(rebasing: head[..<range.offset]))
+        let written = UnsafeMutableRawBufferPointer(rebasing: memory[range.offset...])
         guard let length = write(written) else { return nil }
         UnsafeMutableRawBufferPointer(rebasing: written[length...]).copyMemory(from: rest)
-        return place.offset + length + rest.count
+        return range.offset + length + rest.count
     }
 }

@@ -9,12 +9,12 @@ enum CORSFilter {
     private static let headers = RequestHeaderLookup("access-control-request-headers")
 
     /// The preflight response, before CORS headers are added.
-    static let preflightAnswer = RouteResponse(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
+    static let preflightResponse = RouteResponse(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
 
     /// Returns the CORS headers for a request's response, whether proxied or local.
     static func lines(of rules: CORSRules, for request: RequestView) -> [CORSRules.Line] {
         let origin = self.value(of: self.origin, in: request)
-        guard let origin, let method = self.wantedMethod(of: request) else { return rules.answer(to: origin) }
+        guard let origin, let method = self.requestedMethod(of: request) else { return rules.responseHeaders(to: origin) }
         return rules.preflight(from: origin, for: method, with: self.value(of: self.headers, in: request))
     }
 
@@ -22,10 +22,10 @@ enum CORSFilter {
     ///
     /// Browsers send no credentials with a preflight, so it bypasses authentication.
     static func isPreflight(_ request: RequestView) -> Bool {
-        self.wantedMethod(of: request) != nil && self.value(of: self.origin, in: request) != nil
+        self.requestedMethod(of: request) != nil && self.value(of: self.origin, in: request) != nil
     }
 
-    private static func wantedMethod(of request: RequestView) -> [UInt8]? {
+    private static func requestedMethod(of request: RequestView) -> [UInt8]? {
         request.parser.request.method == .options ? self.value(of: self.method, in: request) : nil
     }
 

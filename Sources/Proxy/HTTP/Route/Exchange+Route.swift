@@ -9,50 +9,50 @@ import Routing
 /// Route actions beyond plain forwarding to a pool.
 extension Exchange {
     /// Applies a route's limits, CORS and authentication to the just-parsed request, and returns its destination.
-    func follow(
+    func applyRoute(
         _ route: RouteActions,
         _ search: RoutingContext,
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
     ) -> RequestDestination {
-        self.use(route, raw)
+        self.setRoute(route, raw)
         let access = self.connection.listener.access(by: route)
-        let isPreflight = access?.origins != nil && CORSFilter.isPreflight(self.view(raw))
-        let gate = isPreflight ? nil : access?.gate
-        let names = gate == nil ? nil : access?.identityNames
-        let limits = search.postponed.isEmpty ? route.limits : search.postponed + route.limits
-        let verdict = self.ask(limits, raw, awaiting: names)
-        if let refusal = verdict.refusal { return .refusal(refusal) }
+        let isPreflight = access?.corsRules != nil && CORSFilter.isPreflight(self.view(raw))
+        let authMethod = isPreflight ? nil : access?.authMethod
+        let names = authMethod == nil ? nil : access?.identityNames
+        let limits = search.deferredLimits.isEmpty ? route.limits : search.deferredLimits + route.limits
+        let verdict = self.checkLimits(limits, raw, awaiting: names)
+        if let rejection = verdict.rejection { return .rejection(rejection) }
         let pools = self.connection.listener.pools
-        if isPreflight { return .answer(CORSFilter.preflightAnswer) }
-        guard let access, let gate else { return self.lead(by: route, to: pools, raw) }
-        let gated = ProtectedRoute(actions: route, access: access, pools: pools, postponed: verdict.postponed)
-        return self.authenticate(for: gated, by: gate, token, raw)
+        if isPreflight { return .response(CORSFilter.preflightResponse) }
+        guard let access, let authMethod else { return self.resolveDestination(by: route, to: pools, raw) }
+        let protected = ProtectedRoute(actions: route, access: access, pools: pools, deferredLimits: verdict.deferredLimits)
+        return self.authenticate(for: protected, by: authMethod, token, raw)
     }
 
     /// Continues a route after successful authentication.
     ///
     /// Everything that may depend on the identity happens here: limits, templates and pool selection.
-    func goOn(by route: ProtectedRoute, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
-        if self.identity.fields != nil, let templates = route.actions.templates {
+    func continueAuthenticated(by route: ProtectedRoute, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
+        if self.identity.headers != nil, let templates = route.actions.templates {
             self.write(templates, route.access, raw)
         }
-        if let refusal = self.refusal(by: route.postponed, raw) { return .refusal(refusal) }
-        return self.lead(by: route.actions, to: route.pools, raw)
+        if let rejection = self.rejection(by: route.deferredLimits, raw) { return .rejection(rejection) }
+        return self.resolveDestination(by: route.actions, to: route.pools, raw)
     }
 
     /// Returns a static file or else the route's target.
     ///
     /// The route's pool indices refer to `pools`.
-    private func lead(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
-        self.findFile(for: route, among: pools, raw) ?? self.leadOn(by: route, to: pools, raw)
+    private func resolveDestination(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
+        self.findFile(for: route, among: pools, raw) ?? self.resolveTarget(by: route, to: pools, raw)
     }
 
     /// Returns the destination for the route's target, when no static file matched.
-    func leadOn(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
-        if let written = self.extras?.written {
-            if written.isRefused { return .refusal(RequestRejection(.malformedRequest)) }
-            if let answer = written.answer { return .answer(answer) }
+    func resolveTarget(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
+        if let rendered = self.extras?.rendered {
+            if rendered.isRejected { return .rejection(RequestRejection(.malformedRequest)) }
+            if let response = rendered.response { return .response(response) }
         }
         let index: Int
         var forwarding = ForwardingOptions(mirror: route.mirror.map { MirrorTarget($0, among: pools) })
@@ -61,17 +61,17 @@ extension Exchange {
         case .split(let split):
             let (number, hasCookie) = self.splitNumber(split, raw)
             let share = split.share(for: number)
-            guard let pool = share?.pool else { return .answer(.error(share?.status ?? 503)) }
+            guard let pool = share?.pool else { return .response(.error(share?.status ?? 503)) }
             index = pool
             forwarding.hasSplitCookie = hasCookie
         case .named(let pool):
             // This fails only if the pool name depends on the authenticated identity.
-            guard let pool = pool.index(for: self.view(raw)) else { return .refusal(RequestRejection(.noRoute)) }
+            guard let pool = pool.index(for: self.view(raw)) else { return .rejection(RequestRejection(.noRoute)) }
             index = pool
         case .redirect(let redirect):
             // A redirect fails only if the request has no host.
-            return redirect.answer(self.view(raw)).map { .answer($0) } ?? .nobody(.malformedRequest)
-        case .respond(let fixed): return .answer(fixed.answer)
+            return redirect.response(self.view(raw)).map { .response($0) } ?? .unrouted(.malformedRequest)
+        case .respond(let fixed): return .response(fixed.response)
         }
         self.usePool(pools[index])
         return .pool(forwarding)
@@ -86,18 +86,18 @@ extension Exchange {
         let request = self.view(raw)
         let cookie = SplitCookie.value(in: request)
         if let number = cookie.flatMap(SplitCookie.number) { return (number, true) }
-        if let key = split.key.ownKey(request) { return (WeightedSplit.spread(key), cookie != nil) }
-        let number = WeightedSplit.spread(HashKeySource.clientKey(request.client.address))
-        self.changeAnswer(adding: SplitCookie.fields(number, for: request))
+        if let key = split.key.keyIfPresent(request) { return (WeightedSplit.mix(key), cookie != nil) }
+        let number = WeightedSplit.mix(HashKeySource.clientKey(request.client.address))
+        self.modifyResponseHeaders(adding: SplitCookie.headers(number, for: request))
         return (number, cookie != nil)
     }
 
     /// Rejects a request with 400 if its path is ambiguous or routing exceeds its budget.
-    func refuseUnclear(_ request: RequestView) -> RequestDestination {
-        let hasClearPath = RequestPath.isClear(request.path)
+    func rejectAmbiguous(_ request: RequestView) -> RequestDestination {
+        let hasClearPath = RequestPath.isUnambiguous(request.path)
         let cause = hasClearPath ? "route matching exceeded its budget" : "ambiguous request path"
-        self.useExtras().fault = InvalidResponseError(cause)
-        return .refusal(RequestRejection(.malformedRequest))
+        self.ensureExtras().errorDetail = InvalidResponseError(cause)
+        return .rejection(RequestRejection(.malformedRequest))
     }
 
     // MARK: Settings and templates
@@ -105,40 +105,40 @@ extension Exchange {
     /// Finds the route so that a rejection gets its response headers.
     ///
     /// Without CORS headers, scripts cannot read the error.
-    func useRouteOfRefusal(_ raw: UnsafeRawBufferPointer) {
+    func findRouteForRejection(_ raw: UnsafeRawBufferPointer) {
         let router = self.connection.listener.settings.router
-        guard router.changesAnswers else { return }
+        guard router.modifiesResponses else { return }
         let budget = self.worker.scanBudget
-        budget.renew()
+        budget.reset()
         let target = router.target(for: self.view(raw), body: .unusable, budget: budget)
         if case .actions(let index, let group) = target {
-            self.use(router.actions(index, group: group), raw)
-        } else if target == .unresolved {
-            _ = EditedRequestHead.use(.resolved, for: self, raw) { self.useRouteOfRefusal($0) }
+            self.setRoute(router.actions(index, group: group), raw)
+        } else if target == .hasDotSegments {
+            _ = EditedRequestHead.use(.removeDotSegments, for: self, raw) { self.findRouteForRejection($0) }
         }
     }
 
     /// Sets the exchange's route, whose response headers apply to proxied and local responses.
-    private func use(_ route: RouteActions, _ raw: UnsafeRawBufferPointer) {
+    private func setRoute(_ route: RouteActions, _ raw: UnsafeRawBufferPointer) {
         self.route = route.settings
         // Discard the listener-level changes made before there was a route.
-        self.extras?.written?.responseChanges = nil
+        self.extras?.rendered?.responseChanges = nil
         let access = self.connection.listener.access(by: route)
         if let templates = route.templates {
             self.write(templates, access, raw)
-        } else if let origins = access?.origins {
+        } else if let origins = access?.corsRules {
             self.write(origins, raw)
         }
     }
 
     /// Renders the route's templates, replacing earlier results.
     private func write(_ templates: RouteTemplates, _ access: RouteAccessPolicy?, _ raw: UnsafeRawBufferPointer) {
-        let known = self.extras?.written?.requestID
+        let known = self.extras?.rendered?.requestID
         let requestID = templates.needsRequestID ? known ?? RequestID.make(for: self.view(raw)) : ""
-        var written = templates.write(self.view(raw), requestID: requestID)
-        written.requestID = written.requestID ?? known
-        self.useExtras().written = written
-        if let origins = access?.origins {
+        var rendered = templates.expand(self.view(raw), requestID: requestID)
+        rendered.requestID = rendered.requestID ?? known
+        self.ensureExtras().rendered = rendered
+        if let origins = access?.corsRules {
             self.write(origins, raw)
         }
     }
@@ -148,8 +148,8 @@ extension Exchange {
     }
 
     private func write(_ lines: [CORSRules.Line]) {
-        self.changeAnswer(
-            dropping: CORSRules.fieldNames,
+        self.modifyResponseHeaders(
+            dropping: CORSRules.headerNames,
             adding: lines.map { ($0.name, Array($0.value.utf8)) }
         )
     }
@@ -157,31 +157,31 @@ extension Exchange {
     /// Adds the listener's CORS headers for a request without a route, and returns its destination.
     ///
     /// A preflight succeeds if the rules apply to all routes, so that the page can see the actual "no route" error.
-    func withOpenOrigins(_ destination: RequestDestination, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
-        guard let origins = self.connection.listener.settings.origins else { return destination }
-        self.extras?.written?.responseChanges = nil
+    func applyListenerCORS(_ destination: RequestDestination, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
+        guard let origins = self.connection.listener.settings.cors else { return destination }
+        self.extras?.rendered?.responseChanges = nil
         self.write(origins.rules, raw)
-        guard case .nobody(.noRoute) = destination, origins.holdForAll, CORSFilter.isPreflight(self.view(raw)) else {
+        guard case .unrouted(.noRoute) = destination, origins.appliesToAllRoutes, CORSFilter.isPreflight(self.view(raw)) else {
             return destination
         }
-        return .answer(CORSFilter.preflightAnswer)
+        return .response(CORSFilter.preflightResponse)
     }
 
     /// Adds CORS headers so that scripts can read the error for an oversized or malformed head.
-    func openToOrigin(of head: ByteBuffer) {
-        guard let rules = self.connection.listener.settings.origins?.rules,
+    func addCORSHeaders(of head: ByteBuffer) {
+        guard let rules = self.connection.listener.settings.cors?.rules,
             let origin = head.withUnsafeReadableBytes({ HeaderLines.list(of: "origin", in: $0) })
         else { return }
-        self.write(rules.answer(to: origin))
+        self.write(rules.responseHeaders(to: origin))
     }
 
     /// Changes response headers in addition to the route's changes, for proxied and local responses.
-    func changeAnswer(dropping names: [String] = [], adding lines: [RawHeader]) {
-        let extras = self.useExtras()
-        var written = extras.written ?? RouteTemplates.Expansion()
-        let present = written.responseChanges ?? self.route?.responseChanges
-        written.responseChanges = HeaderEdits(present, dropping: names, adding: lines)
-        extras.written = written
+    func modifyResponseHeaders(dropping names: [String] = [], adding lines: [RawHeader]) {
+        let extras = self.ensureExtras()
+        var rendered = extras.rendered ?? RouteTemplates.Expansion()
+        let current = rendered.responseChanges ?? self.route?.responseChanges
+        rendered.responseChanges = HeaderEdits(current, dropping: names, adding: lines)
+        extras.rendered = rendered
     }
 }
 
@@ -191,11 +191,11 @@ enum RequestID {
 
     /// A trusted proxy's X-Request-ID, or else a random number.
     static func make(for request: RequestView) -> String {
-        if !request.client.trust.isEmpty {
-            let told = self.field.withFirst(in: request) { value in
+        if !request.client.trustedHeaders.isEmpty {
+            let forwarded = self.field.withFirst(in: request) { value in
                 value.map { String(decoding: $0, as: UTF8.self) }
             }
-            if let told, !told.isEmpty { return told }
+            if let forwarded, !forwarded.isEmpty { return forwarded }
         }
         var random = SystemRandomNumberGenerator()
         return [random.next(), random.next()].map { (half: UInt64) in
@@ -212,5 +212,5 @@ struct ProtectedRoute {
     /// The pools that the route's indices refer to, retained across a reload.
     let pools: [LoopPool]
     /// See ``Admission/Verdict/deferredLimits``.
-    let postponed: [RequestLimit]
+    let deferredLimits: [RequestLimit]
 }

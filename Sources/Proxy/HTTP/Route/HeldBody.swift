@@ -28,9 +28,9 @@ struct RoutingBodyInspector {
     /// The routing budget already spent on the head; see ``ScanBudget/used``.
     let routingCost: Int64
     /// See ``Admission/Verdict/deferredLimits``.
-    var postponed: [RequestLimit] = []
+    var deferredLimits: [RequestLimit] = []
     /// Whether the client waits for 100 (Continue), which this node sends.
-    var answersExpect = false
+    var handlesExpect = false
     /// The body so far, without its framing.
     private(set) var payload = ByteBuffer()
     private var reader: BodyReader
@@ -45,12 +45,12 @@ struct RoutingBodyInspector {
         self.reader = BodyReader(framing)
     }
 
-    var heldBytes: Int { self.head.readableBytes + self.payload.readableBytes + self.scannedBytes }
+    var bufferedBytes: Int { self.head.readableBytes + self.payload.readableBytes + self.scannedBytes }
 
     /// Decodes the bytes that have arrived since the last call.
     ///
     /// `waiting` holds all bytes received after the head, including those already scanned.
-    mutating func look(at waiting: ByteBuffer) -> Progress {
+    mutating func scan(input waiting: ByteBuffer) -> Progress {
         var rest = waiting
         rest.moveReaderIndex(forwardBy: self.scannedBytes)
         let before = rest.readableBytes

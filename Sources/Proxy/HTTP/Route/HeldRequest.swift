@@ -18,9 +18,9 @@ class SuspendedRequest: @unchecked Sendable {
     }
 
     /// False if the client has disconnected, in which case the exchange may have been reused.
-    final var isWaiting: Bool { self.exchange.extras?.pause?.request === self }
+    final var isWaiting: Bool { self.exchange.extras?.suspension?.request === self }
 
-    final var heldBytes: Int { self.head.readableBytes }
+    final var bufferedBytes: Int { self.head.readableBytes }
 
     /// Calls a closure with the request, whose head is parsed again.
     final func withView<Result>(_ body: (RequestView) -> Result) -> Result {
@@ -32,19 +32,19 @@ class SuspendedRequest: @unchecked Sendable {
     }
 
     /// Resumes the request if it is still waiting, with the destination that `decide` returns for its head.
-    final func goOn(_ decide: (Exchange, UnsafeRawBufferPointer) -> RequestDestination) {
+    final func resume(_ decide: (Exchange, UnsafeRawBufferPointer) -> RequestDestination) {
         guard self.isWaiting else { return }
         let exchange = self.exchange
         let (connection, now) = (exchange.connection, exchange.worker.now)
-        exchange.extras?.pause = nil
-        exchange.worker.heldBytes -= self.heldBytes
+        exchange.extras?.suspension = nil
+        exchange.worker.bufferedBytes -= self.bufferedBytes
         // Other requests have used the budget meanwhile.
-        exchange.worker.scanBudget.renew()
+        exchange.worker.scanBudget.reset()
         let destination = self.withView { decide(exchange, $0.bytes) }
         exchange.start(destination, now: now)
         // Forwards what has arrived of the body meanwhile.
         if connection.exchange === exchange, exchange.machine.request == .receivingBody {
-            connection.useStalledInput()
+            connection.processStalledInput()
         }
     }
 }
@@ -53,19 +53,19 @@ extension Exchange {
     private static let continueHead = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
 
     /// Waits for the request body, first sending 100 Continue if the client expects it.
-    func awaitBody(asking: Bool, now: UInt64) {
-        self.connection.arm(.exchange, now: now, after: self.bodyTimeout)
+    func awaitBody(sendContinue: Bool, now: UInt64) {
+        self.connection.setDeadline(.exchange, now: now, after: self.bodyTimeout)
         // A client that has sent some of the body does not wait.
-        guard asking, self.connection.input.bytes == nil else { return }
+        guard sendContinue, self.connection.input.bytes == nil else { return }
         self.write(Self.continueHead)
         self.connection.flush()
     }
 
     /// Suspends the request, or rejects it if buffer memory is exhausted.
-    func hold(_ pause: Suspension) -> RequestDestination {
-        guard self.worker.mayHold else { return .refusal(RequestRejection(.resourcesExhausted)) }
-        self.worker.heldBytes += pause.heldBytes
-        self.useExtras().pause = pause
-        return .later
+    func suspend(_ suspension: Suspension) -> RequestDestination {
+        guard self.worker.canBuffer else { return .rejection(RequestRejection(.resourcesExhausted)) }
+        self.worker.bufferedBytes += suspension.bufferedBytes
+        self.ensureExtras().suspension = suspension
+        return .suspended
     }
 }

@@ -6,8 +6,8 @@ import Routing
 /// Detects forwarding loops and enforces `Max-Forwards`.
 enum HopLimits {
     /// Returns the loop detection token added to requests for this pool.
-    static func mark(of exchange: Exchange, _ pool: LoopPool) -> CDNLoopToken {
-        CDNLoopToken(place: exchange.connection.listener.settings.loopMark.bytes, pool: pool.settings.loopMark.bytes)
+    static func loopToken(of exchange: Exchange, _ pool: LoopPool) -> CDNLoopToken {
+        CDNLoopToken(prefix: exchange.connection.listener.settings.loopToken.bytes, pool: pool.settings.loopToken.bytes)
     }
 
     enum Verdict {
@@ -16,28 +16,28 @@ enum HopLimits {
         /// The request has already passed through here.
         case looping
         /// `Max-Forwards` is 0, so this node responds.
-        case answered(RouteResponse)
+        case finalRecipient(RouteResponse)
     }
 
     /// Checks the just-parsed request for the loop token and `Max-Forwards`.
     static func verdict(
         on parser: HeadParser,
         _ raw: UnsafeRawBufferPointer,
-        _ mark: @autoclosure () -> CDNLoopToken
+        _ token: @autoclosure () -> CDNLoopToken
     ) -> Verdict {
-        if parser.hasLoopField, parser.hasTaken(mark(), in: raw) { return .looping }
+        if parser.hasCDNLoop, parser.containsLoopToken(token(), in: raw) { return .looping }
         let method = parser.request.method
         guard method == .options || method == .trace, let left = parser.maxForwards(in: raw) else {
             return .forwarded(left: nil)
         }
         guard left == 0 else { return .forwarded(left: left - 1) }
-        return .answered(method == .trace ? .reflecting(parser, raw) : .toOptions)
+        return .finalRecipient(method == .trace ? .reflecting(parser, raw) : .optionsResponse)
     }
 }
 
 extension RouteResponse {
     /// The response to an OPTIONS request addressed to this node.
-    fileprivate static var toOptions: RouteResponse {
+    fileprivate static var optionsResponse: RouteResponse {
         RouteResponse(status: 200, head: Array("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n".utf8))
     }
 
@@ -50,8 +50,8 @@ extension RouteResponse {
         body.append(UInt8(ascii: " "))
         body += request.target.slice(of: raw)
         body += " HTTP/1.\(request.minorVersion)\r\n".utf8
-        for index in 0..<parser.fieldCount {
-            let field = parser.field(index)
+        for index in 0..<parser.headerCount {
+            let field = parser.header(index)
             let name = String(lowercase: field.name.slice(of: raw))
             let isSecret = field.known == .cookie || name.hasSuffix("authorization") || name.hasPrefix("x-forwarded-")
             if !isSecret { body += field.line.slice(of: raw) }

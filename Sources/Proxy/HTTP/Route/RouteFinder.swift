@@ -6,7 +6,7 @@ enum RouteFinder {
     enum RoutingResult {
         case route(RouteMatchResult)
         /// The path must be normalized before routes and the backend see it.
-        case otherPath(PathNormalization)
+        case needsNormalization(PathNormalization)
     }
 
     /// Returns the first matching route, or the normalization that the path needs first.
@@ -19,15 +19,15 @@ enum RouteFinder {
         budget: MatchBudget
     ) -> RoutingResult {
         let found = router.find(request, body: body, budget: budget)
-        if found.target == .unresolved { return .otherPath(.resolved) }
-        if router.looksAtPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0,
+        if found.target == .hasDotSegments { return .needsNormalization(.removeDotSegments) }
+        if router.dependsOnPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0,
             router.dependsOnPath(of: request)
         {
             // Many URL parsers treat the text after `//` as a host, and would see a different path.
-            if router.hasPathJudge(found.target)
+            if router.hasExternalPathCheck(found.target)
                 || router.target(for: request, body: body, budget: budget, skipsHost: true) != found.target
             {
-                return .otherPath(.withOneSlash)
+                return .needsNormalization(.mergeLeadingSlashes)
             }
         }
         return .route(found)
@@ -37,14 +37,14 @@ enum RouteFinder {
 /// A normalization of the request path.
 enum PathNormalization {
     /// Resolves `.` and `..` segments.
-    case resolved
-    case withOneSlash
+    case removeDotSegments
+    case mergeLeadingSlashes
 
     /// Writes the normalized path, which is never longer, and returns its length, or nil on failure.
     func write(_ path: UnsafeRawBufferPointer, into memory: UnsafeMutableRawBufferPointer) -> Int? {
         switch self {
-        case .resolved: DotSegments.resolve(path, into: memory)
-        case .withOneSlash: RequestPath.writeWithOneSlash(path, into: memory)
+        case .removeDotSegments: DotSegments.resolve(path, into: memory)
+        case .mergeLeadingSlashes: RequestPath.writeWithOneSlash(path, into: memory)
         }
     }
 }
@@ -55,7 +55,7 @@ struct RoutingContext {
     /// The routing budget already spent; see ``ScanBudget/used``.
     var cost: Int64 = 0
     /// See ``Admission/Verdict/deferredLimits``.
-    var postponed: [RequestLimit] = []
+    var deferredLimits: [RequestLimit] = []
 }
 
 /// How a request is served, as decided before the "pick" phase.
@@ -63,15 +63,15 @@ enum RequestDestination {
     /// A backend of the exchange's pool.
     case pool(ForwardingOptions)
     /// A direct response.
-    case answer(RouteResponse)
+    case response(RouteResponse)
     /// A static file from the route's directory.
     case file(RouteResponse, FileBody)
     /// An error response, because the request was rejected.
-    case refusal(RequestRejection)
+    case rejection(RequestRejection)
     /// An error response, because no route applies.
-    case nobody(LocalResponseReason)
+    case unrouted(LocalResponseReason)
     /// Not known yet; see ``ExchangeExtras/suspension``.
-    case later
+    case suspended
 }
 
 /// Options for a request that is forwarded to a backend.
@@ -81,7 +81,7 @@ struct ForwardingOptions {
     /// Whether the request has a traffic split cookie, which is not forwarded.
     var hasSplitCookie = false
     /// Whether Apus handles `Expect: 100-continue` itself and removes the header.
-    var answersExpect = false
+    var handlesExpect = false
     /// Replaces the route's request changes when identity headers are added.
     var changes: RequestChanges?
 }

@@ -26,7 +26,7 @@ enum SplitCookie {
     }
 
     /// Returns the response headers that set the cookie and keep it out of shared caches.
-    static func fields(_ number: UInt64, for request: RequestView) -> [RawHeader] {
+    static func headers(_ number: UInt64, for request: RequestView) -> [RawHeader] {
         let digits = String(number, radix: 16)
         let value = String(repeating: "0", count: 16 - digits.count) + digits
         let security = request.client.isSecure ? "; Secure" : ""

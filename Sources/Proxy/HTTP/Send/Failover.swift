@@ -16,17 +16,17 @@ enum Failover {
         /// Open a dedicated connection to the same backend.
         case reconnect(LoopBackend, LoopPool)
         /// Pick a backend again, and fail with this reason if none is left.
-        case pick(LoopPool, orAnswer: LocalResponseReason)
+        case pick(LoopPool, orFailWith: LocalResponseReason)
         /// No backend is left.
         ///
         /// Wait for one to recover, or fail with this reason.
-        case lackBackend(LoopPool, LocalResponseReason)
+        case noBackend(LoopPool, LocalResponseReason)
         /// End the exchange.
         ///
         /// The reason is nil if the response is complete.
         case finish(LocalResponseReason?)
         /// Send this error, or abort the client connection if the response has started.
-        case giveUp(LocalResponseReason)
+        case fail(LocalResponseReason)
     }
 
     static func connectFailed(_ exchange: Exchange, _ reason: LocalResponseReason, now: UInt64) -> Step {
@@ -44,9 +44,9 @@ enum Failover {
     ) -> Step {
         guard let pool = exchange.pool else { return .wait }
         if exchange.machine.isTunnel { return .finish(Tunnel.backendClosed(of: exchange, error: error)) }
-        if exchange.machine.response == .receivingBody { return self.answerEnded(exchange, upstream, error: error) }
-        if Tunnel.isWithoutWay(exchange, pool: pool) { return .giveUp(.notImplemented) }
-        if exchange.hasAnswerBegun {
+        if exchange.machine.response == .receivingBody { return self.closedDuringResponse(exchange, upstream, error: error) }
+        if Tunnel.isHTTP1Fallback(exchange, pool: pool) { return .fail(.notImplemented) }
+        if exchange.hasPartialResponse {
             if Hedge.fallBack(exchange, after: .connection(.responseIncomplete), now: now) { return .wait }
             return self.backendFailed(exchange, .responseIncomplete)
         }
@@ -54,20 +54,20 @@ enum Failover {
             return self.streamFailed(exchange, failure, pool: pool, now: now)
         }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
-        let isRefusal = error.flatMap { BackendTLSError($0) }?.kind == .alert
-        return self.attemptFailed(exchange, .closed, because: isRefusal ? .tlsAlertReceived : nil, pool: pool, now: now)
+        let isRejection = error.flatMap { BackendTLSError($0) }?.kind == .alert
+        return self.attemptFailed(exchange, .closed, because: isRejection ? .tlsAlertReceived : nil, pool: pool, now: now)
     }
 
     /// Handles a backend close after the response head.
-    private static func answerEnded(_ exchange: Exchange, _ upstream: UpstreamHandler, error: (any Error)?) -> Step {
+    private static func closedDuringResponse(_ exchange: Exchange, _ upstream: UpstreamHandler, error: (any Error)?) -> Step {
         // Unwritten request bytes mean that the backend did not close cleanly.
         let isBroken = error != nil || (exchange.machine.request == .receivingBody && !upstream.isWritable)
-        let isWhole = exchange.answerBody.isComplete || (exchange.answerBody.endsByClosing && !isBroken)
+        let isWhole = exchange.responseBody.isComplete || (exchange.responseBody.endsByClosing && !isBroken)
         if isWhole, let compressed = exchange.extras?.compressed {
             compressed.backendEnded()
             return .wait
         }
-        guard exchange.answerBody.endsByClosing, !isBroken else {
+        guard exchange.responseBody.endsByClosing, !isBroken else {
             return self.backendFailed(exchange, .responseIncomplete)
         }
         // The close marks the end of a close-delimited body.
@@ -89,41 +89,41 @@ enum Failover {
     ) -> Step {
         let fault = failure.reason.isBackendFailure ? BackendFailure(failure) : nil
         let isStale = exchange.machine.isStale(failure)
-        if Hedge.fallBack(exchange, after: fault, mayBeAskedAgain: isStale, now: now) { return .wait }
+        if Hedge.fallBack(exchange, after: fault, mayRetrySameBackend: isStale, now: now) { return .wait }
         let action = exchange.machine.attemptFailed(
             failure,
-            isAffordable: RetryHandler.acquire(for: exchange, pool: pool, now: now)
+            hasRetryBudget: RetryHandler.acquire(for: exchange, pool: pool, now: now)
         )
         guard let failed = exchange.backend else { return .wait }
         exchange.endAttempt()
-        pool.returnWatch?.isReached = false
+        pool.recoveryQueue?.isReachable = false
         // While the request waits for a backend to recover, repeated connect errors are not new failures.
-        let isKnown = exchange.extras?.awaited != nil && exchange.machine.mayAwaitBackend
-        if action != .retryFresh, !isKnown, let fault {
-            pool.recordFailure(fault, backend: failed, of: exchange.requestMark)
+        let isKnown = exchange.extras?.recoveryWait != nil && exchange.machine.mayAwaitBackend
+        if action != .retryOnNewConnection, !isKnown, let fault {
+            pool.recordFailure(fault, backend: failed, of: exchange.requestFingerprint)
         }
         switch action {
-        case .retryFresh: exchange.isFreshRequired = true
-        case .retryElsewhere: exchange.tried.insert(failed)
-        case .answer(let failed): return .lackBackend(pool, reason ?? failed)
+        case .retryOnNewConnection: exchange.needsNewConnection = true
+        case .retryOnOtherBackend: exchange.tried.insert(failed)
+        case .respond(let failed): return .noBackend(pool, reason ?? failed)
         }
-        if !isKnown { self.noteRetry(of: exchange, after: .connection(reason ?? failure.reason), backend: failed) }
-        return .pick(pool, orAnswer: reason ?? failure.reason)
+        if !isKnown { self.recordRetry(of: exchange, after: .connection(reason ?? failure.reason), backend: failed) }
+        return .pick(pool, orFailWith: reason ?? failure.reason)
     }
 
     /// Abandons a backend that has not started to respond, before retrying on another.
-    static func leaveBackend(_ exchange: Exchange, _ pool: LoopPool, after failure: BackendFailure) {
+    static func abandonBackend(_ exchange: Exchange, _ pool: LoopPool, after failure: BackendFailure) {
         guard let failed = exchange.backend else { return }
         exchange.endAttempt()
-        pool.recordFailure(failure, backend: failed, of: exchange.requestMark)
+        pool.recordFailure(failure, backend: failed, of: exchange.requestFingerprint)
         exchange.tried.insert(failed)
-        self.noteRetry(of: exchange, after: failure, backend: failed)
+        self.recordRetry(of: exchange, after: failure, backend: failed)
     }
 
     /// Records a retry in metrics, the trace and the access log.
     ///
     /// `isHedge` is true if `backend` keeps working on the request.
-    static func noteRetry(
+    static func recordRetry(
         of exchange: Exchange,
         after failure: BackendFailure,
         backend: LoopBackend,
@@ -131,9 +131,9 @@ enum Failover {
     ) {
         exchange.record.retries += 1
         backend.counts.retries &+= 1
-        if exchange.span != nil { ExchangeTracing.note(failure, of: backend, in: exchange, isHedge: isHedge) }
+        if exchange.span != nil { ExchangeTracing.recordRetry(failure, of: backend, in: exchange, isHedge: isHedge) }
         guard exchange.logLine != nil else { return }
-        exchange.useExtras().failedAttempts.addAttempt(failure, of: backend.shared.name)
+        exchange.ensureExtras().failedAttempts.addAttempt(failure, of: backend.shared.name)
     }
 
     /// Fails over a request whose backend was marked down before it responded, if that is safe.
@@ -147,31 +147,31 @@ enum Failover {
         now: UInt64
     ) -> Step {
         if exchange.machine.isTunnel { return .finish(.backendDown) }
-        guard let own = exchange.pool, exchange.attempt != nil, !exchange.hasAnswerBegun,
+        guard let exchangePool = exchange.pool, exchange.attempt != nil, !exchange.hasPartialResponse,
             !Hedge.fallBack(exchange, after: .connection(.backendDown), now: now), exchange.machine.backendWentDown()
         else { return .wait }
-        self.leaveBackend(exchange, own, after: .connection(.backendDown))
-        if own !== pool {
+        self.abandonBackend(exchange, exchangePool, after: .connection(.backendDown))
+        if exchangePool !== pool {
             // The exchange began before a reload, in the former pool.
             exchange.changePool(to: pool)
             exchange.tried.insert(failed)
         }
-        return .pick(pool, orAnswer: .connectionTerminated)
+        return .pick(pool, orFailWith: .connectionTerminated)
     }
 
     // MARK: Final failures
 
     static func backendFailed(_ exchange: Exchange, _ reason: LocalResponseReason) -> Step {
         if exchange.attempt != nil, let backend = exchange.backend {
-            exchange.pool?.recordFailure(BackendFailure(reason), backend: backend, of: exchange.requestMark)
+            exchange.pool?.recordFailure(BackendFailure(reason), backend: backend, of: exchange.requestFingerprint)
         }
-        return .giveUp(reason)
+        return .fail(reason)
     }
 
     /// Fails the exchange because the backend's response is malformed beyond repair.
-    static func answerRefused(_ exchange: Exchange, _ fault: InvalidResponseError) -> Step {
-        if let pool = exchange.pool, Tunnel.isWithoutWay(exchange, pool: pool) { return .giveUp(.notImplemented) }
-        exchange.useExtras().fault = fault
+    static func rejectResponse(_ exchange: Exchange, _ failure: InvalidResponseError) -> Step {
+        if let pool = exchange.pool, Tunnel.isHTTP1Fallback(exchange, pool: pool) { return .fail(.notImplemented) }
+        exchange.ensureExtras().errorDetail = failure
         return self.backendFailed(exchange, .invalidResponse)
     }
 
@@ -187,13 +187,13 @@ enum Failover {
         case .reset: return self.attemptFailed(exchange, .reset, pool: pool, now: now)
         case .malformed where Hedge.fallBack(exchange, after: .invalid, now: now): return .wait
         case .noTunnels where Hedge.fallBack(exchange, now: now): return .wait
-        case .malformed(let fault): return self.answerRefused(exchange, fault)
+        case .malformed(let fault): return self.rejectResponse(exchange, fault)
         case .otherProtocol:
-            return self.answerRefused(exchange, InvalidResponseError("backend did not negotiate HTTP/2"))
+            return self.rejectResponse(exchange, InvalidResponseError("backend did not negotiate HTTP/2"))
         case .noTunnels:
             // The backend does not support extended CONNECT, so retry on a new HTTP/1.1 connection.
             guard let backend = exchange.backend else { return .wait }
-            backend.lacksTunnels = true
+            backend.lacksExtendedConnect = true
             return .reconnect(backend, pool)
         }
     }
@@ -221,15 +221,15 @@ extension BackendFailure {
 }
 
 extension Exchange {
-    func proceed(_ step: consuming Failover.Step, now: UInt64) {
+    func perform(_ step: consuming Failover.Step, now: UInt64) {
         switch consume step {
         case .wait: break
         case .send(let lease, let pool): self.send(lease, of: pool, now: now)
         case .reconnect(let backend, let pool): self.connect(to: backend, of: pool, now: now)
-        case .pick(let pool, let reason): self.pick(from: pool, orAnswer: reason, now: now)
-        case .lackBackend(let pool, let reason): self.lackBackend(in: pool, because: reason, now: now)
+        case .pick(let pool, let reason): self.pick(from: pool, orFailWith: reason, now: now)
+        case .noBackend(let pool, let reason): self.handleNoBackend(in: pool, because: reason, now: now)
         case .finish(let reason): self.finish(reason, now: now)
-        case .giveUp(let reason): self.giveUp(reason, now: now)
+        case .fail(let reason): self.fail(reason, now: now)
         }
     }
 }

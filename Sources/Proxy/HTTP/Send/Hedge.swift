@@ -11,9 +11,9 @@ enum Hedge {
     /// The classification of an attempt's response head.
     private enum Verdict {
         case undecided
-        case serves
+        case wins
         /// The status is retriable, so the other attempt takes over.
-        case unwanted(length: Int)
+        case retriable(length: Int)
         case broken
     }
 
@@ -21,8 +21,8 @@ enum Hedge {
     static func begin(_ exchange: Exchange) {
         guard let attempt = exchange.attempt.take() else { return }
         let backend = attempt.backend
-        exchange.useExtras().earlier = consume attempt
-        Failover.noteRetry(of: exchange, after: .late, backend: backend, isHedge: true)
+        exchange.ensureExtras().earlierAttempt = consume attempt
+        Failover.recordRetry(of: exchange, after: .timeout, backend: backend, isHedge: true)
     }
 
     // MARK: Responses
@@ -31,31 +31,31 @@ enum Hedge {
     ///
     /// If it wins, the other attempt is canceled and `arrived` holds all bytes received from the winner.
     static func decide(_ exchange: Exchange, by arrived: inout ByteBuffer, from upstream: UpstreamHandler) -> Bool {
-        guard let extras = exchange.extras, extras.earlier != nil, let pool = exchange.pool else { return true }
+        guard let extras = exchange.extras, extras.earlierAttempt != nil, let pool = exchange.pool else { return true }
         let now = exchange.worker.now
-        let isEarlier = extras.earlier?.connection === upstream
-        guard isEarlier || self.isInTime(extras, of: exchange, pool: pool, now: now) else { return true }
+        let isEarlier = extras.earlierAttempt?.connection === upstream
+        guard isEarlier || self.isWithinTimeout(extras, of: exchange, pool: pool, now: now) else { return true }
         let verdict =
             isEarlier
-            ? self.judge(&arrived, of: &extras.earlier, exchange, pool)
-            : self.judge(&arrived, of: &exchange.attempt, exchange, pool)
+            ? self.classify(&arrived, of: &extras.earlierAttempt, exchange, pool)
+            : self.classify(&arrived, of: &exchange.attempt, exchange, pool)
         switch verdict {
         case .undecided:
             return false
-        case .serves:
-            if isEarlier { self.goBack(exchange) } else { self.end(of: exchange) }
+        case .wins:
+            if isEarlier { self.restoreEarlierAttempt(exchange) } else { self.cancelEarlierAttempt(of: exchange) }
             // There is no deadline yet if the other attempt was still connecting.
-            exchange.arm(pool, now: now)
+            exchange.setDeadline(pool, now: now)
             return true
-        case .unwanted(let length):
+        case .retriable(let length):
             arrived.moveReaderIndex(forwardBy: length)
             let head = exchange.parser.response
             pool.recordOutcome(status: head.status, backend: upstream.backend, of: exchange)
-            let attempt = isEarlier ? extras.earlier.take() : exchange.attempt.take()
-            if isEarlier { self.waitAlone(exchange, pool, now: now) } else { _ = self.fallBack(exchange, now: now) }
-            if let attempt { attempt.leave(head, rest: arrived, now: now) }
+            let attempt = isEarlier ? extras.earlierAttempt.take() : exchange.attempt.take()
+            if isEarlier { self.resetDeadline(exchange, pool, now: now) } else { _ = self.fallBack(exchange, now: now) }
+            if let attempt { attempt.discardResponse(head, rest: arrived, now: now) }
         case .broken:
-            if !self.lose(upstream, of: exchange, after: .invalid, now: now) {
+            if !self.earlierAttemptFailed(upstream, of: exchange, after: .invalid, now: now) {
                 _ = self.fallBack(exchange, after: .invalid, now: now)
             }
         }
@@ -63,7 +63,7 @@ enum Hedge {
     }
 
     /// Classifies a response head, buffering the bytes in the attempt until it is complete.
-    private static func judge(
+    private static func classify(
         _ arrived: inout ByteBuffer,
         of attempt: inout Attempt?,
         _ exchange: Exchange,
@@ -77,14 +77,14 @@ enum Hedge {
         let limits = ResponseReader.limits
         let verdict = arrived.withUnsafeReadableBytes { raw -> Verdict in
             guard progress.mayBeComplete(raw, limits: limits) else { return .undecided }
-            switch exchange.parser.parseAnswer(raw, limits: limits, requestMethod: exchange.method) {
+            switch exchange.parser.parseResponseWithFallback(raw, limits: limits, requestMethod: exchange.method) {
             case .incomplete: return .undecided
             // A head that is too large for the client's HTTP/2 stream is not a backend failure.
-            case .failed(let error): return exchange.connection.stream != nil && error.status == 431 ? .serves : .broken
+            case .failed(let error): return exchange.connection.stream != nil && error.status == 431 ? .wins : .broken
             case .complete(let length):
-                let isReason =
-                    RetryHandler.plan(for: exchange, pool)?.isReason(status: exchange.parser.response.status) == true
-                return isReason ? .unwanted(length: length) : .serves
+                let isRetriable =
+                    RetryHandler.plan(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true
+                return isRetriable ? .retriable(length: length) : .wins
             }
         }
         if case .undecided = verdict { attempt?.tail = arrived } else { progress.reset() }
@@ -102,73 +102,73 @@ enum Hedge {
     static func fallBack(
         _ exchange: Exchange,
         after failure: BackendFailure? = nil,
-        mayBeAskedAgain: Bool = false,
+        mayRetrySameBackend: Bool = false,
         now: UInt64
     ) -> Bool {
-        guard let extras = exchange.extras, extras.earlier != nil, let pool = exchange.pool,
-            self.isInTime(extras, of: exchange, pool: pool, now: now)
+        guard let extras = exchange.extras, extras.earlierAttempt != nil, let pool = exchange.pool,
+            self.isWithinTimeout(extras, of: exchange, pool: pool, now: now)
         else { return false }
         if let backend = exchange.backend {
-            if let failure { pool.recordFailure(failure, backend: backend, of: exchange.requestMark) }
-            if !mayBeAskedAgain { exchange.tried.insert(backend) }
+            if let failure { pool.recordFailure(failure, backend: backend, of: exchange.requestFingerprint) }
+            if !mayRetrySameBackend { exchange.tried.insert(backend) }
         }
-        self.goBack(exchange)
-        self.waitAlone(exchange, pool, now: now)
+        self.restoreEarlierAttempt(exchange)
+        self.resetDeadline(exchange, pool, now: now)
         return true
     }
 
     /// Records a failure and drops the earlier attempt if `upstream` belongs to it.
     ///
     /// Returns whether it did.
-    static func lose(
+    static func earlierAttemptFailed(
         _ upstream: UpstreamHandler,
         of exchange: Exchange,
         after failure: BackendFailure,
         now: UInt64
     ) -> Bool {
-        guard let extras = exchange.extras, extras.earlier?.connection === upstream, let pool = exchange.pool else {
+        guard let extras = exchange.extras, extras.earlierAttempt?.connection === upstream, let pool = exchange.pool else {
             return false
         }
-        pool.recordFailure(failure, backend: upstream.backend, of: exchange.requestMark)
-        self.end(of: exchange)
-        self.waitAlone(exchange, pool, now: now)
+        pool.recordFailure(failure, backend: upstream.backend, of: exchange.requestFingerprint)
+        self.cancelEarlierAttempt(of: exchange)
+        self.resetDeadline(exchange, pool, now: now)
         return true
     }
 
     /// Cancels the earlier attempt, if any, and closes its connection.
-    static func end(of exchange: Exchange) {
-        guard let extras = exchange.extras, let earlier = extras.earlier.take() else { return }
+    static func cancelEarlierAttempt(of exchange: Exchange) {
+        guard let extras = exchange.extras, let earlier = extras.earlierAttempt.take() else { return }
         earlier.abandon()
     }
 
     /// Returns whether the earlier attempt is within the response timeout, and cancels it if not.
-    private static func isInTime(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
-        guard let sent = extras.earlier?.sent, let backend = extras.earlier?.backend,
+    private static func isWithinTimeout(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
+        guard let sent = extras.earlierAttempt?.sentAt, let backend = extras.earlierAttempt?.backend,
             now &- sent >= RetryHandler.responseTimeout(for: exchange, pool)
         else { return true }
-        self.end(of: exchange)
-        pool.recordFailure(.late, backend: backend, of: exchange.requestMark)
+        self.cancelEarlierAttempt(of: exchange)
+        pool.recordFailure(.timeout, backend: backend, of: exchange.requestFingerprint)
         return false
     }
 
     /// Makes the earlier attempt the only one.
-    private static func goBack(_ exchange: Exchange) {
-        guard let extras = exchange.extras, let earlier = extras.earlier.take() else { return }
-        exchange.leaveBackends()
+    private static func restoreEarlierAttempt(_ exchange: Exchange) {
+        guard let extras = exchange.extras, let earlier = extras.earlierAttempt.take() else { return }
+        exchange.releaseBackends()
         exchange.backend = earlier.backend
-        exchange.record.sent = earlier.sent
+        exchange.record.sent = earlier.sentAt
         exchange.attempt = consume earlier
-        exchange.machine.returned()
+        exchange.machine.reattached()
     }
 
     /// Sets the deadline of the remaining attempt, which gets no more time than without hedging.
-    private static func waitAlone(_ exchange: Exchange, _ pool: LoopPool, now: UInt64) {
+    private static func resetDeadline(_ exchange: Exchange, _ pool: LoopPool, now: UInt64) {
         // An attempt that is still connecting has its own deadline.
         guard case .attached = exchange.machine.upstream else { return }
         let whole = RetryHandler.responseTimeout(for: exchange, pool)
-        let limit = RetryHandler.answerTimeout(for: exchange, pool)
+        let limit = RetryHandler.attemptTimeout(for: exchange, pool)
         let waited = min(now &- exchange.record.sent, whole)
         let time = waited < limit ? limit - waited : min(limit, whole - waited)
-        exchange.connection.arm(.exchange, now: now, after: time)
+        exchange.connection.setDeadline(.exchange, now: now, after: time)
     }
 }

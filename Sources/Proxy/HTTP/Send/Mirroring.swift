@@ -33,28 +33,28 @@ enum Mirroring {
             client: exchange.connection.client.address
         )
         if let version = pool.settings.sendProxy {
-            copy.announcement = ByteBuffer(
-                bytes: ProxyProtocolHeader(route: UpstreamProxyProtocol.route(of: exchange.connection)).bytes(version)
+            copy.proxyHeader = ByteBuffer(
+                bytes: ProxyProtocolHeader(endpoints: UpstreamProxyProtocol.addresses(of: exchange.connection)).bytes(version)
             )
         }
-        copy.logsInConnection = exchange.parser.request.logsInConnection
-        guard worker.mayHold else {
+        copy.usesConnectionAuth = exchange.parser.request.usesConnectionAuth
+        guard worker.canBuffer else {
             pool.metrics.mirrorsDropped &+= 1
             return nil
         }
-        worker.heldBytes += copy.heldBytes
+        worker.bufferedBytes += copy.bufferedBytes
         return copy
     }
 
     /// Appends a body chunk to the copy, and drops the copy if it grows too large.
-    static func append(_ piece: ByteBuffer, to extras: ExchangeExtras, of worker: Worker) {
+    static func append(_ chunk: ByteBuffer, to extras: ExchangeExtras, of worker: Worker) {
         guard var copy = extras.mirror.take() else { return }
-        let before = copy.heldBytes
-        if worker.mayHold, copy.append(piece) {
+        let before = copy.bufferedBytes
+        if worker.canBuffer, copy.append(chunk) {
             extras.mirror = copy
-            worker.heldBytes += copy.heldBytes - before
+            worker.bufferedBytes += copy.bufferedBytes - before
         } else {
-            worker.heldBytes -= before
+            worker.bufferedBytes -= before
             copy.pool.metrics.mirrorsDropped &+= 1
         }
     }
@@ -62,7 +62,7 @@ enum Mirroring {
     /// Sends the copy once the request is complete.
     static func send(_ exchange: Exchange, now: UInt64) {
         guard exchange.machine.request == .complete, let copy = exchange.extras?.mirror.take() else { return }
-        copy.pool.useMirrorLane().send(copy, now: now)
+        copy.pool.ensureMirrorSender().send(copy, now: now)
     }
 }
 

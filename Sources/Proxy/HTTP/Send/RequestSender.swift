@@ -7,7 +7,7 @@ import Routing
 enum RequestSender {
     enum Progress {
         /// The received bytes are waiting for a backend connection.
-        case waits
+        case awaitingBackend
         case needsMore
         case complete
         case failed(LocalResponseReason)
@@ -18,23 +18,23 @@ enum RequestSender {
         let connection = exchange.connection
         guard let upstream = exchange.upstream, case .attached = exchange.machine.upstream else {
             connection.input.isStalled = true
-            return .waits
+            return .awaitingBackend
         }
-        guard var bytes = connection.input.bytes.take() else { return .waits }
+        guard var bytes = connection.input.bytes.take() else { return .awaitingBackend }
         let hopNames = exchange.extras?.requestHopNames ?? HeaderNameSet()
-        let result = exchange.requestBody.read(&bytes, as: .asReceived, hopNames: hopNames) { piece in
-            self.keep(piece, of: exchange)
-            if let extras = exchange.extras { Mirroring.append(piece, to: extras, of: exchange.worker) }
-            upstream.enqueue(piece)
+        let result = exchange.requestBody.read(&bytes, as: .asReceived, hopNames: hopNames) { chunk in
+            self.bufferForReplay(chunk, of: exchange)
+            if let extras = exchange.extras { Mirroring.append(chunk, to: extras, of: exchange.worker) }
+            upstream.enqueue(chunk)
         }
         exchange.attempt?.needsFlush = true
-        if let extras = exchange.extras, extras.waitingBytes > 0 { BodyRouting.forgetBody(extras, of: exchange.worker) }
+        if let extras = exchange.extras, extras.bufferedBodyBytes > 0 { BodyRouting.releaseBody(extras, of: exchange.worker) }
         if bytes.readableBytes > 0 { connection.input.bytes = bytes }
         let length = exchange.requestBody.payloadBytes
-        if length > exchange.bodySizeMax { return .failed(.bodyTooLarge) }
+        if length > exchange.maxBodySize { return .failed(.bodyTooLarge) }
         switch result {
         case .complete: return .complete
-        case .needsMore: return SlowClientGuard.keepsSending(exchange, length, now: now) ? .needsMore : .failed(.bodyTimeout)
+        case .needsMore: return SlowClientGuard.checkUploadRate(exchange, length, now: now) ? .needsMore : .failed(.bodyTimeout)
         case .failed: return .failed(.malformedBody)
         }
     }
@@ -42,11 +42,11 @@ enum RequestSender {
     /// Buffers the first body chunk for retries.
     ///
     /// A second chunk makes the request non-replayable.
-    private static func keep(_ piece: ByteBuffer, of exchange: Exchange) {
+    private static func bufferForReplay(_ chunk: ByteBuffer, of exchange: Exchange) {
         guard exchange.machine.isReplayable else { return }
         // An HTTP/2 backend may refuse a stream unprocessed, which makes any request safe to retry.
         if exchange.replayBody == nil, exchange.machine.isRepeatable || exchange.pool?.http2 != nil {
-            exchange.replayBody = piece
+            exchange.replayBody = chunk
         } else {
             exchange.replayBody = nil
             exchange.machine.bodySentWithoutCopy()
@@ -62,8 +62,8 @@ extension Exchange {
         self.machine.attached(reused: upstream.isReused)
         upstream.backend.counts.requests &+= 1
         self.noteSent(now: now)
-        if upstream.announcement != nil { UpstreamProxyProtocol.send(upstream) }
-        if self.extras?.logsInConnection == true { self.connection.logIn(upstream) }
+        if upstream.proxyHeader != nil { UpstreamProxyProtocol.send(upstream) }
+        if self.extras?.usesConnectionAuth == true { self.connection.pin(upstream) }
         if let head = self.requestHead, self.machine.request == .complete, self.replayBody == nil {
             upstream.send(head)
         } else {
@@ -72,7 +72,7 @@ extension Exchange {
             if let body = self.replayBody { upstream.enqueue(body) }
             self.attempt?.needsFlush = upstream.needsFlush
         }
-        self.arm(pool, now: now)
+        self.setDeadline(pool, now: now)
         // The client's bytes may end the exchange.
         self.connection.backendAttached()
         upstream.resumeReading()

@@ -6,13 +6,13 @@ struct RetryBudget {
     /// The window length in seconds, including the current second.
     static let window = 10
     /// Storage shared by all budgets until their first write.
-    private static let nothing = [UInt64](repeating: 0, count: Self.window)
+    private static let emptyWindow = [UInt64](repeating: 0, count: Self.window)
 
     private let percent: UInt64?
     private let minimum: UInt64
     /// Requests by second, modulo the window.
-    private var requests = Self.nothing
-    private var retries = Self.nothing
+    private var requests = Self.emptyWindow
+    private var retries = Self.emptyWindow
     /// The last second that was seen.
     private var second: UInt64 = 0
 
@@ -52,9 +52,9 @@ struct RetryBudget {
         let second = now / 1_000_000_000
         guard second > self.second else { return }
         for step in 1...min(second - self.second, UInt64(Self.window)) {
-            let place = Int((self.second + step) % UInt64(Self.window))
-            self.requests[place] = 0
-            self.retries[place] = 0
+            let index = Int((self.second + step) % UInt64(Self.window))
+            self.requests[index] = 0
+            self.retries[index] = 0
         }
         self.second = second
     }
@@ -62,10 +62,10 @@ struct RetryBudget {
 
 extension RetryBudget {
     /// The minimum per pool, as in Finagle and Linkerd.
-    private static let alwaysAllowed = 10
+    private static let minRetriesPerSecond = 10
 
     /// One event loop's part of a pool's budget.
     init(percent: Int?, loops: Int) {
-        self.init(percent: percent, minimum: max(1, Self.alwaysAllowed * Self.window / loops))
+        self.init(percent: percent, minimum: max(1, Self.minRetriesPerSecond * Self.window / loops))
     }
 }

@@ -17,10 +17,10 @@ enum RetryHandler {
     }
 
     /// How long a backend has before the request is retried or fails, in nanoseconds.
-    static func answerTimeout(for exchange: Exchange, _ pool: LoopPool) -> UInt64 {
+    static func attemptTimeout(for exchange: Exchange, _ pool: LoopPool) -> UInt64 {
         let whole = self.responseTimeout(for: exchange, pool)
-        guard exchange.machine.rules.looksAtAnswers, exchange.machine.canLeave else { return whole }
-        return min(whole, self.plan(for: exchange, pool)?.tryTimeout ?? whole)
+        guard exchange.machine.rules.retriesOnStatusOrTimeout, exchange.machine.canFailOver else { return whole }
+        return min(whole, self.plan(for: exchange, pool)?.perTryTimeout ?? whole)
     }
 
     /// Takes a retry from the pool's budget and concurrency limit, or returns false if either is exhausted.
@@ -28,11 +28,11 @@ enum RetryHandler {
     /// This applies to requests that a backend may already have processed.
     static func acquire(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
         guard self.plan(for: exchange, pool) != nil else { return true }
-        let extras = exchange.useExtras()
+        let extras = exchange.ensureExtras()
         let slots = pool.shared.retries
         // One slot in the limit lasts for all retries of a request.
-        let isHeld = extras.slots.include(slots)
-        guard isHeld || slots.hasRoom, pool.retryBudget.take(now: now), isHeld || extras.slots.acquire(from: slots)
+        let isHeld = extras.slots.contains(slots)
+        guard isHeld || slots.hasFreeSlot, pool.retryBudget.take(now: now), isHeld || extras.slots.acquire(from: slots)
         else {
             pool.metrics.retriesRefused &+= 1
             return false
@@ -50,8 +50,8 @@ enum RetryHandler {
     /// Leases another backend if the just-parsed status is retriable.
     ///
     /// Returns nil if the response is to be forwarded.
-    static func backend(insteadOfAnswerTo exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
-        guard self.plan(for: exchange, pool)?.isReason(status: exchange.parser.response.status) == true else {
+    static func backend(forStatusRetryOf exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
+        guard self.plan(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true else {
             return nil
         }
         return self.otherBackend(for: exchange, pool: pool, now: now)
@@ -60,13 +60,13 @@ enum RetryHandler {
     /// Discards the just-parsed response before a retry.
     ///
     /// `rest` is the part of its body received so far.
-    static func leaveAnswer(_ rest: ByteBuffer, of exchange: Exchange, pool: LoopPool, now: UInt64) {
+    static func discardResponse(_ rest: ByteBuffer, of exchange: Exchange, pool: LoopPool, now: UInt64) {
         let head = exchange.parser.response
         if let backend = exchange.backend {
             pool.recordOutcome(status: head.status, backend: backend, of: exchange)
-            Failover.noteRetry(of: exchange, after: .status(head.status), backend: backend)
+            Failover.recordRetry(of: exchange, after: .status(head.status), backend: backend)
         }
-        if let attempt = exchange.attempt.take() { attempt.leave(head, rest: rest, now: now) }
+        if let attempt = exchange.attempt.take() { attempt.discardResponse(head, rest: rest, now: now) }
         exchange.machine.detached()
     }
 
@@ -75,8 +75,8 @@ enum RetryHandler {
     /// Handles a per-try timeout by retrying, hedging, or waiting out the response timeout.
     ///
     /// Returns nil if the response timeout has also expired.
-    static func attemptIsLate(_ exchange: Exchange, now: UInt64) -> Failover.Step? {
-        guard exchange.machine.rules.looksAtAnswers, exchange.machine.canLeave, let pool = exchange.pool else {
+    static func attemptTimedOut(_ exchange: Exchange, now: UInt64) -> Failover.Step? {
+        guard exchange.machine.rules.retriesOnStatusOrTimeout, exchange.machine.canFailOver, let pool = exchange.pool else {
             return nil
         }
         let whole = self.responseTimeout(for: exchange, pool)
@@ -84,26 +84,26 @@ enum RetryHandler {
         guard waited < whole else { return nil }
         let hedges = self.plan(for: exchange, pool)?.hedges == true
         // Another backend would lack the session or connection authentication, and might respond first.
-        let hasSession = exchange.session.map { $0.home != nil && $0.home === exchange.backend } ?? false
-        let isAtHome = hedges && (hasSession || exchange.upstream?.login != nil)
-        if !exchange.hasAnswerBegun, exchange.extras?.isHedged != true, !isAtHome,
+        let hasSession = exchange.session.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend } ?? false
+        let isPinned = hedges && (hasSession || exchange.upstream?.pinnedTo != nil)
+        if !exchange.hasPartialResponse, exchange.extras?.isHedged != true, !isPinned,
             let other = self.otherBackend(for: exchange, pool: pool, now: now)
         {
-            if hedges { Hedge.begin(exchange) } else { Failover.leaveBackend(exchange, pool, after: .late) }
+            if hedges { Hedge.begin(exchange) } else { Failover.abandonBackend(exchange, pool, after: .timeout) }
             exchange.machine.detached()
             return .send(other, pool)
         }
-        exchange.connection.arm(.exchange, now: now, after: whole - waited)
+        exchange.connection.setDeadline(.exchange, now: now, after: whole - waited)
         return .wait
     }
 
     /// Leases an untried backend if the request is retriable and the budget allows it.
     private static func otherBackend(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
         let before = exchange.tried
-        guard exchange.machine.canLeave, let backend = exchange.backend, exchange.tried.insert(backend) else {
+        guard exchange.machine.canFailOver, let backend = exchange.backend, exchange.tried.insert(backend) else {
             return nil
         }
-        if pool.present.table.hasOther(than: exchange.tried.indices), self.acquire(for: exchange, pool: pool, now: now),
+        if pool.currentSnapshot.table.hasUntried(than: exchange.tried.indices), self.acquire(for: exchange, pool: pool, now: now),
             case .backend(let other) = exchange.acquire(from: pool, now: now)
         {
             return other

@@ -9,9 +9,9 @@ final class ResponseDrainer {
     /// The largest body that is drained.
     ///
     /// Error pages are usually smaller.
-    private static let sizeMax: UInt64 = 65_536
+    private static let maxSize: UInt64 = 65_536
     /// The drain timeout in nanoseconds.
-    static let time: UInt64 = 5_000_000_000
+    static let timeout: UInt64 = 5_000_000_000
 
     private var body: BodyReader
     /// An incomplete line between two chunks.
@@ -21,7 +21,7 @@ final class ResponseDrainer {
     init?(_ head: ResponseHead) {
         guard head.keepAlive else { return nil }
         self.body = BodyReader(head.framing)
-        if let length = self.body.announcedLength, length > Self.sizeMax { return nil }
+        if let length = self.body.announcedLength, length > Self.maxSize { return nil }
     }
 
     var isComplete: Bool { self.body.isComplete }
@@ -34,7 +34,7 @@ final class ResponseDrainer {
         self.tail.writeBuffer(&bytes)
         let result = self.body.read(&self.tail, as: .plain) { _ in }
         self.tail.discardReadBytes()
-        guard result != .failed, self.body.payloadBytes <= Self.sizeMax else { return false }
-        return !self.isComplete || (self.tail.readableBytes == 0 && !self.body.isLoose)
+        guard result != .failed, self.body.payloadBytes <= Self.maxSize else { return false }
+        return !self.isComplete || (self.tail.readableBytes == 0 && !self.body.isAmbiguous)
     }
 }

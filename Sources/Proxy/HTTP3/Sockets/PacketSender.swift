@@ -7,7 +7,7 @@ import Multiplexing
 /// loop.
 final class PacketSender: SocketSource {
     /// The kernel's limits for one GSO buffer.
-    private static let runMax = (bytes: 65_000, packets: 64)
+    private static let gsoLimit = (bytes: 65_000, packets: 64)
 
     /// Packets that share one GSO buffer.
     private struct GSOBatch {
@@ -15,20 +15,20 @@ final class PacketSender: SocketSource {
         let memory: UnsafeMutableRawPointer
         let socket: CInt
         let path: DatagramPath
-        let congestion: UInt8
+        let ecn: UInt8
         /// Bytes of each packet; the last one may be shorter.
         let size: Int
         var bytes = 0
 
         func hasRoom(for count: Int) -> Bool {
             count <= self.size && self.bytes.isMultiple(of: self.size)
-                && self.bytes + count <= PacketSender.runMax.bytes
-                && self.bytes / self.size < PacketSender.runMax.packets
+                && self.bytes + count <= PacketSender.gsoLimit.bytes
+                && self.bytes / self.size < PacketSender.gsoLimit.packets
         }
     }
 
     /// Scratch space for the next packet.
-    let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 16)
+    let buffer = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 16)
     /// Separate from the receive batch, whose slots are in use while replies are written.
     private let batch = DatagramBatch()
     private unowned(unsafe) let loop: SocketLoop
@@ -36,29 +36,29 @@ final class PacketSender: SocketSource {
 
     init(on loop: SocketLoop) { self.loop = loop }
 
-    deinit { self.room.deallocate() }
+    deinit { self.buffer.deallocate() }
 
     /// Queues the packet in ``buffer`` with the given ECN bits.
-    func send(_ count: Int, to path: DatagramPath, congestion: UInt8, by outlet: DatagramReplySocket) {
-        if self.run == nil { self.loop.keepForThisTurn(self) }
+    func send(_ count: Int, to path: DatagramPath, ecn: UInt8, by replySocket: DatagramReplySocket) {
+        if self.run == nil { self.loop.retainForIteration(self) }
         var run: GSOBatch
-        if let open = self.run, open.socket == outlet.socket, open.path == path, open.congestion == congestion,
+        if let open = self.run, open.socket == replySocket.socket, open.path == path, open.ecn == ecn,
             open.hasRoom(for: count)
         {
             run = open
         } else {
             self.endRun()
-            let (slot, memory) = self.batch.freeSlot(for: outlet)
+            let (slot, memory) = self.batch.freeSlot(for: replySocket)
             run = GSOBatch(
                 slot: slot,
                 memory: memory,
-                socket: outlet.socket,
+                socket: replySocket.socket,
                 path: path,
-                congestion: congestion,
+                ecn: ecn,
                 size: count
             )
         }
-        (run.memory + run.bytes).copyMemory(from: self.room, byteCount: count)
+        (run.memory + run.bytes).copyMemory(from: self.buffer, byteCount: count)
         run.bytes += count
         self.run = run
     }
@@ -66,11 +66,11 @@ final class PacketSender: SocketSource {
     private func endRun() {
         guard let run = self.run.take() else { return }
         let packets = ReceivedDatagrams(bytes: run.bytes, segmentSize: run.bytes > run.size ? run.size : 0)
-        self.batch.answer(run.slot, packets, to: run.path, congestion: run.congestion)
+        self.batch.enqueueResponse(run.slot, packets, to: run.path, ecn: run.ecn)
     }
 
     /// Sends all that is queued.
-    override func turnEnded() {
+    override func iterationEnded() {
         self.endRun()
         self.batch.flush()
     }

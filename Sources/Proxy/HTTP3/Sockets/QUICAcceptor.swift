@@ -12,13 +12,13 @@ final class QUICAcceptor: @unchecked Sendable {
     /// How often other instances' slots are checked.
     ///
     /// New connections may go to a dead instance for this long.
-    private static let reviewPause = TimeAmount.milliseconds(100)
+    private static let slotCheckInterval = TimeAmount.milliseconds(100)
     /// The number of TCP clients sent `Alt-Svc` after which the absence of QUIC packets causes a warning.
-    private static let toldMax: UInt64 = 1_000
+    private static let noTrafficWarningThreshold: UInt64 = 1_000
 
     private let sockets: QUICSockets
     private let endpoints: [QUICEndpoint]
-    private let entrance: ConnectionDispatcher
+    private let dispatcher: ConnectionDispatcher
     private let accepting: SharedAcceptState
     private let logger: Logger
     /// The listener's handshakes on this loop when the port was opened.
@@ -29,13 +29,13 @@ final class QUICAcceptor: @unchecked Sendable {
     private init(
         _ sockets: QUICSockets,
         endpoints: [QUICEndpoint],
-        entrance: ConnectionDispatcher,
+        dispatcher: ConnectionDispatcher,
         accepting: SharedAcceptState,
         logger: Logger
     ) {
         self.sockets = sockets
         self.endpoints = endpoints
-        self.entrance = entrance
+        self.dispatcher = dispatcher
         self.accepting = accepting
         self.logger = logger
     }
@@ -47,66 +47,66 @@ final class QUICAcceptor: @unchecked Sendable {
     /// `accepting` says whether this instance accepts new connections on shared sockets.
     static func start(
         _ sockets: QUICSockets,
-        entrances: [ConnectionDispatcher],
+        dispatchers: [ConnectionDispatcher],
         shared: QUICSharedState,
         accepting: SharedAcceptState,
         logger: Logger
     ) async -> QUICAcceptor {
         for socket in sockets.descriptors { DatagramSocket.prepareForQUIC(socket, at: sockets.address) }
-        let endpoints = zip(sockets.claim(entrances.count), entrances).map { slot, entrance in
-            QUICEndpoint(sockets, slot: slot, entrance: entrance, shared: shared)
+        let endpoints = zip(sockets.claim(dispatchers.count), dispatchers).map { slot, dispatcher in
+            QUICEndpoint(sockets, slot: slot, dispatcher: dispatcher, shared: shared)
         }
         for endpoint in endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.begin() }.get() }
         let acceptor = QUICAcceptor(
             sockets,
             endpoints: endpoints,
-            entrance: entrances[0],
+            dispatcher: dispatchers[0],
             accepting: accepting,
             logger: logger
         )
-        try? await acceptor.entrance.worker.eventLoop.submit { acceptor.begin() }.get()
+        try? await acceptor.dispatcher.worker.eventLoop.submit { acceptor.begin() }.get()
         return acceptor
     }
 
     private func begin() {
-        self.handshakesBefore = self.entrance.listener.metrics.handshakes
+        self.handshakesBefore = self.dispatcher.listener.metrics.handshakes
         if self.endpoints.isEmpty {
-            self.warn(
+            self.warnOnce(
                 "other instances own all HTTP/3 sockets; add ListenDatagram= lines to the socket unit"
             )
         }
-        self.reviewAgainAndAgain()
+        self.checkSlotsPeriodically()
     }
 
-    private func reviewAgainAndAgain() {
-        let worker = self.entrance.worker
+    private func checkSlotsPeriodically() {
+        let worker = self.dispatcher.worker
         guard !self.isClosed, !worker.isStopped, !self.endpoints.isEmpty else { return }
-        self.review(accepting: !self.sockets.isInherited || self.accepting.takesPart(at: worker.now))
-        let told = (self.entrance.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
-        if told >= Self.toldMax, !self.sockets.hasPackets.load(ordering: .relaxed) {
-            self.warn("HTTP/3 is advertised but no packets arrive; allow UDP in firewalls and load balancers")
+        self.checkSlots(accepting: !self.sockets.isInherited || self.accepting.shouldAccept(at: worker.now))
+        let advertised = (self.dispatcher.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
+        if advertised >= Self.noTrafficWarningThreshold, !self.sockets.hasPackets.load(ordering: .relaxed) {
+            self.warnOnce("HTTP/3 is advertised but no packets arrive; allow UDP in firewalls and load balancers")
         }
-        let pause = self.sockets.isInherited ? Self.reviewPause : .seconds(1)
-        worker.eventLoop.scheduleTask(in: pause) { [weak self] in self?.reviewAgainAndAgain() }
+        let delay = self.sockets.isInherited ? Self.slotCheckInterval : .seconds(1)
+        worker.eventLoop.scheduleTask(in: delay) { [weak self] in self?.checkSlotsPeriodically() }
     }
 
-    private func review(accepting: Bool) {
-        let review = self.sockets.review(self.endpoints.map(\.slot), accepting: accepting)
-        if review.isRefused {
-            self.warn(
+    private func checkSlots(accepting: Bool) {
+        let review = self.sockets.updateSteering(self.endpoints.map(\.slot), accepting: accepting)
+        if review.attachFailed {
+            self.warnOnce(
                 "the kernel cannot steer packets by connection ID; QUIC connection migration will fail"
             )
         }
         guard let first = self.endpoints.first else { return }
-        first.care(for: review.caretaker == first.slot ? review.free : [])
+        first.watchFreeSlots(for: review.firstAcceptingSlot == first.slot ? review.free : [])
     }
 
-    private func warn(_ text: String) {
+    private func warnOnce(_ text: String) {
         guard self.warnings.insert(text).inserted else { return }
         let address = Endpoint(self.sockets.address).text
         self.logger.warning(
             "\(text)",
-            metadata: ["listener": "\(self.entrance.listener.name)", "address": "\(address)"]
+            metadata: ["listener": "\(self.dispatcher.listener.name)", "address": "\(address)"]
         )
     }
 
@@ -114,10 +114,10 @@ final class QUICAcceptor: @unchecked Sendable {
     ///
     /// Callable from any thread.
     func close() async {
-        try? await self.entrance.worker.eventLoop.submit {
+        try? await self.dispatcher.worker.eventLoop.submit {
             self.isClosed = true
-            self.review(accepting: false)
+            self.checkSlots(accepting: false)
         }.get()
-        for endpoint in self.endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.leave() }.get() }
+        for endpoint in self.endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.drain() }.get() }
     }
 }

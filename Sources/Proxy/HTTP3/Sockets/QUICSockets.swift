@@ -17,9 +17,9 @@ import Systemd
 /// Closing any descriptor of a socket drops the process's locks, so inherited sockets are never duplicated or closed.
 final class QUICSockets: Sendable {
     /// The number of slots that a connection ID can encode.
-    static let slotsMax = 256
+    static let maxSlots = 256
     /// The most slots that one instance claims.
-    private static let claimMax = 16
+    private static let maxClaimedSlots = 16
 
     /// The meaning of a lock.
     ///
@@ -31,7 +31,7 @@ final class QUICSockets: Sendable {
 
     private struct State {
         /// The bytes that this process has locked, which the kernel does not report to it.
-        var marks: Set<Int> = []
+        var lockedBytes: Set<Int> = []
         /// The slots that this process last steered new connections to.
         var steered: [Int]?
     }
@@ -63,7 +63,7 @@ final class QUICSockets: Sendable {
         try DatagramSocket.checkFree(address)
         var sockets: [CInt] = []
         do {
-            for _ in 0..<min(count, Self.slotsMax) { sockets.append(try DatagramSocket.open(address)) }
+            for _ in 0..<min(count, Self.maxSlots) { sockets.append(try DatagramSocket.open(address)) }
         } catch {
             for socket in sockets { close(socket) }
             throw error
@@ -76,7 +76,7 @@ final class QUICSockets: Sendable {
         Dictionary(grouping: inherited.filter { $0.kind == .datagram }, by: \.name).mapValues { sockets in
             Dictionary(grouping: sockets.map(\.descriptor)) { ListeningSocket.boundAddress(of: $0) }
                 .compactMap { address, all in
-                    address.map { QUICSockets(Array(all.prefix(Self.slotsMax)), address: $0, isInherited: true) }
+                    address.map { QUICSockets(Array(all.prefix(Self.maxSlots)), address: $0, isInherited: true) }
                 }
         }
     }
@@ -89,7 +89,7 @@ final class QUICSockets: Sendable {
     func claim(_ wanted: Int) -> [Int] {
         self.state.withLockedValue { state in
             let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
-            let count = self.isInherited ? min(wanted, Self.claimMax, (free.count + 1) / 2) : wanted
+            let count = self.isInherited ? min(wanted, Self.maxClaimedSlots, (free.count + 1) / 2) : wanted
             var claimed: [Int] = []
             for slot in free where claimed.count < count && self.set(.owned, slot, to: true, &state) {
                 claimed.append(slot)
@@ -109,14 +109,14 @@ final class QUICSockets: Sendable {
     /// A snapshot of slot ownership.
     struct SlotStatus {
         /// The lowest slot that takes new connections; its owner reads the free ones.
-        let caretaker: Int?
+        let firstAcceptingSlot: Int?
         let free: [Int]
         /// Whether the kernel rejected the steering program.
-        let isRefused: Bool
+        let attachFailed: Bool
     }
 
     /// Marks this node's slots as accepting or not, and steers new connections to all instances' accepting slots.
-    func review(_ slots: [Int], accepting: Bool) -> SlotStatus {
+    func updateSteering(_ slots: [Int], accepting: Bool) -> SlotStatus {
         self.state.withLockedValue { state in
             for slot in slots { _ = self.set(.accepting, slot, to: accepting, &state) }
             let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
@@ -126,28 +126,28 @@ final class QUICSockets: Sendable {
             // Instances that share the sockets overwrite one another's program, so one of them sets it each time.
             let isDue = steered != state.steered || taking.first.map(slots.contains) == true && self.isInherited
             state.steered = steered
-            let isRefused =
+            let attachFailed =
                 isDue && self.descriptors.count > 1
                 && !SteeringProgram(newConnectionsTo: steered).attach(to: self.descriptors[0])
-            return SlotStatus(caretaker: taking.first, free: free, isRefused: isRefused)
+            return SlotStatus(firstAcceptingSlot: taking.first, free: free, attachFailed: attachFailed)
         }
     }
 
-    private func has(_ mark: LockKind, _ slot: Int, _ state: State) -> Bool {
-        if state.marks.contains(mark.rawValue + slot) { return true }
+    private func has(_ kind: LockKind, _ slot: Int, _ state: State) -> Bool {
+        if state.lockedBytes.contains(kind.rawValue + slot) { return true }
         guard self.isInherited else { return false }
-        var lock = Self.lock(F_WRLCK, on: mark.rawValue + slot)
+        var lock = Self.lock(F_WRLCK, on: kind.rawValue + slot)
         // Treat an error as locked.
         return fcntl(self.descriptors[0], F_GETLK, &lock) != 0 || lock.l_type != Int16(F_UNLCK)
     }
 
     /// False when another process has the lock.
-    private func set(_ mark: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
-        let byte = mark.rawValue + slot
-        guard state.marks.contains(byte) != isSet else { return true }
+    private func set(_ kind: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
+        let byte = kind.rawValue + slot
+        guard state.lockedBytes.contains(byte) != isSet else { return true }
         var lock = Self.lock(isSet ? F_WRLCK : F_UNLCK, on: byte)
         guard !self.isInherited || fcntl(self.descriptors[0], F_SETLK, &lock) == 0 else { return false }
-        if isSet { state.marks.insert(byte) } else { state.marks.remove(byte) }
+        if isSet { state.lockedBytes.insert(byte) } else { state.lockedBytes.remove(byte) }
         return true
     }
 

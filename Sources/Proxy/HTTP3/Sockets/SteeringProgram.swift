@@ -10,19 +10,19 @@ struct SteeringProgram {
     /// The connection ID's offset in short and long headers.
     ///
     /// In a long header, its length precedes it.
-    private static let idPlaces = (short: 1, long: 6)
+    private static let idOffsets = (short: 1, long: 6)
 
-    private var steps: [clinux_filter_step] = []
+    private var instructions: [clinux_filter_step] = []
 
     /// Steers new connections to `slots`.
     ///
     /// If that is empty, the kernel hashes the client's address.
     init(newConnectionsTo slots: [Int]) {
-        let (original, copy) = ConnectionID.checkPlaces
-        let long = Self.idPlaces.long
+        let (original, copy) = ConnectionID.checkOffsets
+        let long = Self.idOffsets.long
         self.add(CLINUX_LOAD_BYTE, 0)
         self.add(CLINUX_SKIP_IF_ANY, 0x80, ifTrue: 5)
-        self.returnSlot(ofIDAt: Self.idPlaces.short)
+        self.returnSlot(ofIDAt: Self.idOffsets.short)
         self.add(CLINUX_LOAD_BYTE, long - 1)
         self.add(CLINUX_SKIP_IF_EQUAL, ConnectionID.size, ifFalse: 9)
         self.add(CLINUX_LOAD_HALF, long + original)
@@ -40,10 +40,10 @@ struct SteeringProgram {
     }
 
     /// Emits five instructions that return the slot encoded in a connection ID.
-    private mutating func returnSlot(ofIDAt place: Int) {
-        self.add(CLINUX_LOAD_BYTE, place + ConnectionID.slotPlaces.mask)
+    private mutating func returnSlot(ofIDAt offset: Int) {
+        self.add(CLINUX_LOAD_BYTE, offset + ConnectionID.slotOffsets.mask)
         self.add(CLINUX_PUT_ASIDE)
-        self.add(CLINUX_LOAD_BYTE, place + ConnectionID.slotPlaces.slot)
+        self.add(CLINUX_LOAD_BYTE, offset + ConnectionID.slotOffsets.slot)
         self.add(CLINUX_DIFFER)
         self.add(CLINUX_RETURN)
     }
@@ -52,7 +52,7 @@ struct SteeringProgram {
     ///
     /// `ifTrue` and `ifFalse` are jump offsets.
     private mutating func add(_ code: CInt, _ value: Int = 0, ifTrue: UInt8 = 0, ifFalse: UInt8 = 0) {
-        self.steps.append(
+        self.instructions.append(
             clinux_filter_step(
                 code: UInt16(code),
                 skipped_if_true: ifTrue,
@@ -64,9 +64,9 @@ struct SteeringProgram {
 
     /// Attaches the program to the socket's `SO_REUSEPORT` group, and returns whether that succeeded.
     func attach(to socket: CInt) -> Bool {
-        var steps = self.steps
-        return steps.withUnsafeMutableBufferPointer { steps in
-            var program = clinux_filter(length: UInt16(steps.count), steps: steps.baseAddress)
+        var instructions = self.instructions
+        return instructions.withUnsafeMutableBufferPointer { instructions in
+            var program = clinux_filter(length: UInt16(instructions.count), steps: instructions.baseAddress)
             let size = socklen_t(MemoryLayout<clinux_filter>.size)
             return setsockopt(socket, SOL_SOCKET, CLINUX_ATTACH_CHOICE, &program, size) == 0
         }

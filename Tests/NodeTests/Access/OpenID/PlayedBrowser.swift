@@ -23,7 +23,7 @@ final class MockBrowser {
     /// The index of the session cookie.
     var session: Int? { self.cookies.firstIndex { !$0.name.contains("-id-tab-") && !$0.name.hasSuffix("-id-page") } }
 
-    var pairs: String { self.cookies.map { "\($0.name)=\($0.value)" }.joined(separator: "; ") }
+    var cookieHeader: String { self.cookies.map { "\($0.name)=\($0.value)" }.joined(separator: "; ") }
 
     /// Requests a page.
     ///
@@ -31,30 +31,30 @@ final class MockBrowser {
     @discardableResult
     func open(
         _ target: String = "/",
-        _ fields: String...,
+        _ headers: String...,
         method: String = "GET",
         mode: String = "navigate",
         at node: RunningNode? = nil
     ) throws -> Message {
         let lines =
             ["\(method) \(target) HTTP/1.1", "Host: \(self.host)", "Sec-Fetch-Mode: \(mode)"]
-            + (self.cookies.isEmpty ? [] : ["Cookie: \(self.pairs)"]) + fields
+            + (self.cookies.isEmpty ? [] : ["Cookie: \(self.cookieHeader)"]) + headers
             + (method == "POST" ? ["Content-Length: 3"] : [])
         let client = try (node ?? self.node).client()
         defer { client.close() }
-        let answer: Message
+        let response: Message
         do {
-            answer = try client.exchange(lines.joined(separator: "\r\n") + "\r\n\r\n" + (method == "POST" ? "a=1" : ""))
+            response = try client.exchange(lines.joined(separator: "\r\n") + "\r\n\r\n" + (method == "POST" ? "a=1" : ""))
         } catch {
             let warnings = (node ?? self.node).warnings.now
             throw WireError.malformed("\(error) for \(lines[0]), \(mode); the node's warnings: \(warnings)")
         }
-        for field in answer.values("set-cookie") {
+        for field in response.values("set-cookie") {
             let pair = field.prefix { $0 != ";" }.split(separator: "=", omittingEmptySubsequences: false)
             self.cookies.removeAll { $0.name == pair[0] }
             if !field.contains("Max-Age=0;") { self.cookies.append((String(pair[0]), String(pair[1]))) }
         }
-        return answer
+        return response
     }
 
     /// Repeats a request until the response matches.
@@ -64,9 +64,9 @@ final class MockBrowser {
     {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
-            let answer = try self.open(target, at: node)
-            if isWanted(answer) { return answer }
-            guard .now < deadline else { throw WireError.hang("waiting for another answer than \(answer.startLine)") }
+            let response = try self.open(target, at: node)
+            if isWanted(response) { return response }
+            guard .now < deadline else { throw WireError.hang("waiting for another answer than \(response.startLine)") }
             try await Task.sleep(for: .milliseconds(20))
         }
     }
@@ -78,7 +78,7 @@ final class MockBrowser {
     }
 
     @discardableResult
-    func comeBack(_ parameters: [String: String], path: String = "/oauth2", at node: RunningNode? = nil) throws
+    func callback(_ parameters: [String: String], path: String = "/oauth2", at node: RunningNode? = nil) throws
         -> Message
     {
         let query = parameters.map { "\($0)=\(PercentEncoding.escaped($1.utf8))" }.joined(separator: "&")
@@ -87,10 +87,10 @@ final class MockBrowser {
 
     /// Completes a login and returns the callback's response.
     @discardableResult
-    func signIn(_ target: String = "/") async throws -> Message { try self.comeBack(try await self.begin(target)) }
+    func logIn(_ target: String = "/") async throws -> Message { try self.callback(try await self.begin(target)) }
 
     /// Whether the node accepts this browser's script requests.
-    func isSignedIn(at node: RunningNode? = nil) throws -> Bool { try self.open(mode: "cors", at: node).status == 200 }
+    func isLoggedIn(at node: RunningNode? = nil) throws -> Bool { try self.open(mode: "cors", at: node).status == 200 }
 }
 
 /// A site protected by a ``PlayedProvider``, whose backend echoes the groups that it receives.
@@ -142,7 +142,7 @@ struct OIDCTestSite {
 
     /// Stops the node and returns its access log.
     func log(of node: RunningNode) async throws -> String {
-        await node.beginEnd()
+        await node.beginShutdown()
         try node.untilEnded()
         return try self.directory.text(of: "log")
     }

@@ -15,10 +15,10 @@ final class MockOIDCProvider: Sendable {
     typealias Changes = [String: String]
 
     struct State: Sendable {
-        var facts: Changes = [:]
+        var metadata: Changes = [:]
         var tokenHead: Changes = [:]
         var claims: Changes = [:]
-        var tokenAnswer: Changes = [:]
+        var tokenResponse: Changes = [:]
         var userInfo: Changes = [:]
         /// The signing key and the published keys, as indices into ``PlayedProvider/keys``.
         var signer = 0
@@ -29,7 +29,7 @@ final class MockOIDCProvider: Sendable {
         var lifetime = 3_600
         var checksVerifier = true
         /// The status that rejects a client secret in the body, or nil to accept it.
-        var refusalOfBody: Int?
+        var rejectionOfBody: Int?
         /// Per path, an error status to return and a gate that delays the response.
         var failures: [String: Int] = [:]
         var gates: [String: ThreadLatch] = [:]
@@ -46,9 +46,9 @@ final class MockOIDCProvider: Sendable {
     private let running = Monitor<Backend?>(nil)
 
     init() throws {
-        self.keys = try (0..<2).map { _ in try #require(SigningKey.make()) }
+        self.keys = try (0..<2).map { _ in try #require(SigningKey.generate()) }
         let server = try Backend { [weak self] connection in
-            while let request = try connection.request(), let self { try connection.send(self.answer(request)) }
+            while let request = try connection.request(), let self { try connection.send(self.response(request)) }
         }
         self.running.update { $0 = server }
     }
@@ -98,29 +98,29 @@ final class MockOIDCProvider: Sendable {
 
     // MARK: Responses
 
-    private static func json(_ usual: Changes, _ changes: Changes) -> String {
-        let members = usual.merging(changes) { $1 }.filter { !$1.isEmpty }
+    private static func json(_ defaults: Changes, _ changes: Changes) -> String {
+        let members = defaults.merging(changes) { $1 }.filter { !$1.isEmpty }
         return "{\(members.map { "\"\($0)\": \($1)" }.joined(separator: ", "))}"
     }
 
     private static func encoded(_ bytes: some Sequence<UInt8>) -> String { Base64.text(of: Array(bytes), as: .url) }
 
-    private func answer(_ request: Message) throws -> String {
-        try self.state.now.gates[request.target]?.pass()
+    private func response(_ request: Message) throws -> String {
+        try self.state.now.gates[request.target]?.wait()
         let state = self.state.now
         if let status = state.failures[request.target] { return RawResponse.status("\(status) No") }
         switch request.target {
         case "/.well-known/openid-configuration":
-            var facts = [
+            var metadata = [
                 "issuer": "", "authorization_endpoint": "/authorize", "token_endpoint": "/token", "jwks_uri": "/keys",
                 "userinfo_endpoint": "/person", "revocation_endpoint": "/revoke", "end_session_endpoint": "/leave",
             ].mapValues { "\"\(self.issuer)\($0)\"" }
-            facts["authorization_response_iss_parameter_supported"] = "true"
-            facts["token_endpoint_auth_methods_supported"] = #"["client_secret_basic", "client_secret_post"]"#
-            return RawResponse.ok(Self.json(facts, state.facts))
+            metadata["authorization_response_iss_parameter_supported"] = "true"
+            metadata["token_endpoint_auth_methods_supported"] = #"["client_secret_basic", "client_secret_post"]"#
+            return RawResponse.ok(Self.json(metadata, state.metadata))
         case "/keys": return RawResponse.ok(self.keySet)
         case "/person": return RawResponse.ok(Self.json(["sub": #""ann""#], state.userInfo))
-        default: return self.answerForm(request, state)
+        default: return self.responseForm(request, state)
         }
     }
 
@@ -132,11 +132,11 @@ final class MockOIDCProvider: Sendable {
         return #"{"keys": [\#(keys.joined(separator: ", "))]}"#
     }
 
-    private func answerForm(_ request: Message, _ state: State) -> String {
+    private func responseForm(_ request: Message, _ state: State) -> String {
         let form = Self.pairs(request.text)
         let login = "Basic " + Base64.text(of: Array("site:s3cret%20%2B%2F%3A".utf8))
-        guard request["authorization"] == login || form["client_secret"] == Self.secret && state.refusalOfBody == nil
-        else { return RawResponse.status("\(state.refusalOfBody ?? 401) No", #"{"error": "invalid_client"}"#) }
+        guard request["authorization"] == login || form["client_secret"] == Self.secret && state.rejectionOfBody == nil
+        else { return RawResponse.status("\(state.rejectionOfBody ?? 401) No", #"{"error": "invalid_client"}"#) }
         let name = form["code"] ?? form["refresh_token"] ?? form["token"] ?? ""
         let grant = self.state.update { $0.grants.removeValue(forKey: name) }
         if request.target == "/revoke" { return RawResponse.ok() }
@@ -150,7 +150,7 @@ final class MockOIDCProvider: Sendable {
             "refresh_token": self.issue("refresh", for: grant), "token_type": "Bearer",
         ].mapValues { "\"\($0)\"" }
         tokens["expires_in"] = "\(isCode ? state.lifetime : 3_600)"
-        return RawResponse.ok(Self.json(tokens, state.tokenAnswer))
+        return RawResponse.ok(Self.json(tokens, state.tokenResponse))
     }
 
     /// A signed token for the user ann in the group ops.
@@ -166,7 +166,7 @@ final class MockOIDCProvider: Sendable {
         let signature: [UInt8]? =
             switch state.tokenHead["alg"] {
             case #""none""#: []
-            case #""HS256""#: HMACSHA256(key: SymmetricKey(data: Array(Self.secret.utf8))).code(of: Array(signed.utf8))
+            case #""HS256""#: HMACSHA256(key: SymmetricKey(data: Array(Self.secret.utf8))).authenticationCode(of: Array(signed.utf8))
             default: self.keys[state.signer].signature(of: Array(signed.utf8))
             }
         let token = "\(signed).\(Self.encoded(signature ?? []))"

@@ -26,9 +26,9 @@ struct OIDCRejectionTests {
         }
     }
 
-    private static let faultsOfTokens = [
-        ProviderDefect("no ID token", "no ID token") { $0.tokenAnswer["id_token"] = "" },
-        ProviderDefect("no JSON Web Token", "not a valid JWT") { $0.tokenAnswer["id_token"] = #""a.b""# },
+    private static let tokenDefects = [
+        ProviderDefect("no ID token", "no ID token") { $0.tokenResponse["id_token"] = "" },
+        ProviderDefect("no JSON Web Token", "not a valid JWT") { $0.tokenResponse["id_token"] = #""a.b""# },
         ProviderDefect("another issuer", "issuer does not match") { $0.claims["iss"] = #""https://other.example""# },
         ProviderDefect("no issuer", "issuer does not match") { $0.claims["iss"] = "" },
         ProviderDefect("another audience", "audience does not match") { $0.claims["aud"] = #""other""# },
@@ -53,35 +53,35 @@ struct OIDCRejectionTests {
         ProviderDefect("userinfo of nobody", "UserInfo sub differs") { $0.userInfo["sub"] = "" },
     ]
 
-    @Test("an invalid ID token or userinfo response (Core 3.1.3.7, 5.3.2)", arguments: faultsOfTokens)
-    func token(_ fault: ProviderDefect) async throws {
+    @Test("an invalid ID token or userinfo response (Core 3.1.3.7, 5.3.2)", arguments: tokenDefects)
+    func token(_ defect: ProviderDefect) async throws {
         try await OIDCTestSite.run { site, browser in
-            site.provider.change(fault.make)
-            #expect(try await browser.signIn().status == fault.status)
+            site.provider.change(defect.make)
+            #expect(try await browser.logIn().status == defect.status)
             #expect(browser.session == nil && site.backend.requests.isEmpty)
             let log = try await site.log(of: browser.node)
-            #expect(log.contains(fault.cause), "\(log)")
+            #expect(log.contains(defect.cause), "\(log)")
         }
     }
 
-    private static let faultsOfFacts = [
-        ProviderDefect("another issuer", "issuer mismatch") { $0.facts["issuer"] = #""https://other.example""# },
-        ProviderDefect("no issuer", "not a JSON object with an issuer") { $0.facts["issuer"] = "" },
-        ProviderDefect("a script as URL", "lacks an HTTPS") { $0.facts["authorization_endpoint"] = #""javascript:go()""# },
+    private static let metadataDefects = [
+        ProviderDefect("another issuer", "issuer mismatch") { $0.metadata["issuer"] = #""https://other.example""# },
+        ProviderDefect("no issuer", "not a JSON object with an issuer") { $0.metadata["issuer"] = "" },
+        ProviderDefect("a script as URL", "lacks an HTTPS") { $0.metadata["authorization_endpoint"] = #""javascript:go()""# },
         ProviderDefect("a line break in a URL", "lacks an HTTPS") {
-            $0.facts["authorization_endpoint"] = #""https://a/\r\nA: b""#
+            $0.metadata["authorization_endpoint"] = #""https://a/\r\nA: b""#
         },
-        ProviderDefect("no keys", "lacks an HTTPS") { $0.facts["jwks_uri"] = "" },
-        ProviderDefect("PKCE without a hash", "not support PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
+        ProviderDefect("no keys", "lacks an HTTPS") { $0.metadata["jwks_uri"] = "" },
+        ProviderDefect("PKCE without a hash", "not support PKCE") { $0.metadata["code_challenge_methods_supported"] = #"["plain"]"# },
     ]
 
-    @Test("invalid provider metadata (Discovery 4.3, RFC 9700 2.1.1)", arguments: faultsOfFacts)
-    func description(_ fault: ProviderDefect) async throws {
+    @Test("invalid provider metadata (Discovery 4.3, RFC 9700 2.1.1)", arguments: metadataDefects)
+    func description(_ defect: ProviderDefect) async throws {
         try await OIDCTestSite.run { site, browser in
-            site.provider.change(fault.make)
-            try await browser.open { answer in
-                #expect(answer.status == 503 && answer["location"] == nil)
-                return answer.status != 503 || browser.node.warnings.now.contains { $0.contains(fault.cause) }
+            site.provider.change(defect.make)
+            try await browser.open { response in
+                #expect(response.status == 503 && response["location"] == nil)
+                return response.status != 503 || browser.node.warnings.now.contains { $0.contains(defect.cause) }
             }
         }
     }
@@ -109,14 +109,14 @@ struct OIDCRejectionTests {
             _ = try await begun.begin()
             let elsewhere = browser.copy
             elsewhere.host = "b.example"
-            for other in [fresh, begun, elsewhere] { #expect(try other.comeBack(back).status == 400) }
+            for other in [fresh, begun, elsewhere] { #expect(try other.callback(back).status == 400) }
             for state in [nil, "", "AAAA", String((back["state"] ?? "").reversed())] {
                 var changed = back
                 changed["state"] = state
-                #expect(try browser.comeBack(changed).status == 400)
+                #expect(try browser.callback(changed).status == 400)
             }
             #expect(site.provider.forms(at: "/token").isEmpty)
-            #expect(try browser.comeBack(back).status == 303 && browser.isSignedIn())
+            #expect(try browser.callback(back).status == 303 && browser.isLoggedIn())
         }
     }
 
@@ -131,7 +131,7 @@ struct OIDCRejectionTests {
             let attempt = OIDCLoginAttempt(target: "/", now: began, using: &random)
             let context = "state a.example \(browser.cookies[0].name.suffix(22))"
             back["state"] = String(decoding: seal.seal(attempt, context: context, using: &random), as: UTF8.self)
-            #expect(try browser.comeBack(back).status != 400)
+            #expect(try browser.callback(back).status != 400)
             #expect(site.provider.forms(at: "/token").count == codesUsed && browser.session == nil)
         }
     }
@@ -143,7 +143,7 @@ struct OIDCRejectionTests {
             let stolen = try await browser.copy.begin()
             var back = try await browser.begin()
             back["code"] = stolen["code"]
-            #expect(try browser.comeBack(back).status == 403 && browser.session == nil)
+            #expect(try browser.callback(back).status == 403 && browser.session == nil)
             #expect(try await site.log(of: browser.node).contains(checksVerifier ? "invalid_grant" : "nonce does not match"))
         }
     }
@@ -153,21 +153,21 @@ struct OIDCRejectionTests {
         try await OIDCTestSite.run { site, browser in
             let back = try await browser.begin("/page")
             let second = browser.copy
-            try browser.comeBack(back)
-            #expect(try second.comeBack(back)["location"] == "http://a.example/page" && second.session == nil)
-            #expect(try site.provider.forms(at: "/token").count == 1 && browser.isSignedIn())
+            try browser.callback(back)
+            #expect(try second.callback(back)["location"] == "http://a.example/page" && second.session == nil)
+            #expect(try site.provider.forms(at: "/token").count == 1 && browser.isLoggedIn())
         }
     }
 
     @Test("a callback with a wrong or unexpectedly missing issuer (RFC 9700 4.4.2.1)", arguments: [true, false])
     func sender(isPromised: Bool) async throws {
         try await OIDCTestSite.run { site, browser in
-            site.provider.change { $0.facts["authorization_response_iss_parameter_supported"] = "\(isPromised)" }
+            site.provider.change { $0.metadata["authorization_response_iss_parameter_supported"] = "\(isPromised)" }
             var back = try await browser.begin()
             back["iss"] = "https://other.example"
-            #expect(try browser.comeBack(back).status == 403 && site.provider.forms(at: "/token").isEmpty)
+            #expect(try browser.callback(back).status == 403 && site.provider.forms(at: "/token").isEmpty)
             back["iss"] = nil
-            #expect(try browser.comeBack(back).status == (isPromised ? 403 : 303))
+            #expect(try browser.callback(back).status == (isPromised ? 403 : 303))
         }
     }
 
@@ -179,10 +179,10 @@ struct OIDCRejectionTests {
             "{match: {path: /b}, openid: {issuer: \"\(other.issuer)\", client_id: site, path: /other}, pool: main}"
         try await OIDCTestSite.run(routes: { _ in route }) { site, browser in
             let back = try await browser.begin()
-            #expect(try browser.comeBack(back, path: "/other").status == 400)
+            #expect(try browser.callback(back, path: "/other").status == 400)
             #expect(other.forms(at: "/token").isEmpty && site.provider.forms(at: "/token").isEmpty)
             // A session with one provider is not valid for the other.
-            #expect(try browser.comeBack(back).status == 303 && browser.open("/b", mode: "cors").status == 401)
+            #expect(try browser.callback(back).status == 303 && browser.open("/b", mode: "cors").status == 401)
         }
     }
 
@@ -191,13 +191,13 @@ struct OIDCRejectionTests {
         try await OIDCTestSite.run { site, browser in
             var back = try await browser.begin()
             for (error, status) in [("access_denied", 403), ("<b>call us</b>", 403), ("server_error", 503)] {
-                let answer = try browser.comeBack(
+                let response = try browser.callback(
                     back.merging(["error": error, "error_description": "call us"]) { $1 }
                 )
-                #expect(answer.status == status && !answer.text.contains("call us"))
+                #expect(response.status == status && !response.text.contains("call us"))
             }
             (back["code"], back["id_token"]) = (nil, site.provider.token())
-            #expect(try browser.comeBack(back).status == 403 && browser.session == nil)
+            #expect(try browser.callback(back).status == 403 && browser.session == nil)
             #expect(site.provider.forms(at: "/token").isEmpty)
         }
     }
@@ -205,14 +205,14 @@ struct OIDCRejectionTests {
     @Test("an open redirect (RFC 9700 4.11)")
     func openRedirect() async throws {
         try await OIDCTestSite.run("signed_out: \"https://a.example/bye\"") { site, first in
-            site.provider.change { $0.facts["end_session_endpoint"] = "" }
+            site.provider.change { $0.metadata["end_session_endpoint"] = "" }
             let query = "?rd=https://evil.example&redirect_uri=//evil.example&post_logout_redirect_uri=//evil.example"
             for target in ["//evil.example/", "/%2Fevil.example", "/@evil.example", "/" + query] {
                 let browser = first.copy
                 var back = try await browser.begin(target)
-                #expect(try browser.comeBack(back.merging(["error": "no"]) { $1 }).text.contains("href=\"/./"))
+                #expect(try browser.callback(back.merging(["error": "no"]) { $1 }).text.contains("href=\"/./"))
                 back["rd"] = "https://evil.example"
-                #expect(try browser.comeBack(back)["location"]?.hasPrefix("http://a.example/") == true)
+                #expect(try browser.callback(back)["location"]?.hasPrefix("http://a.example/") == true)
                 #expect(try browser.open("/oauth2/sign_out" + query)["location"] == "https://a.example/bye")
             }
             for referer in [
@@ -220,12 +220,12 @@ struct OIDCRejectionTests {
             ] {
                 let browser = first.copy
                 let back = try site.provider.authorize(try browser.open("/save", "Referer: \(referer)", method: "POST"))
-                #expect(try browser.comeBack(back)["location"] == "http://a.example/save")
+                #expect(try browser.callback(back)["location"] == "http://a.example/save")
             }
         }
     }
 
-    private static let faultsOfRefreshes = [
+    private static let refreshDefects = [
         ProviderDefect("another subject", "") { ($0.claims["sub"], $0.userInfo["sub"]) = (#""bob""#, #""bob""#) },
         ProviderDefect("userinfo of another person", "") { $0.userInfo["sub"] = #""bob""# },
         ProviderDefect("another issuer", "") { $0.claims["iss"] = #""https://other.example""# },
@@ -234,15 +234,15 @@ struct OIDCRejectionTests {
         ProviderDefect("a token that was revoked", "") { $0.grants = [:] },
     ]
 
-    @Test("an invalid refresh response, which ends the session (Core 12.2)", arguments: faultsOfRefreshes)
-    func refresh(_ fault: ProviderDefect) async throws {
+    @Test("an invalid refresh response, which ends the session (Core 12.2)", arguments: refreshDefects)
+    func refresh(_ defect: ProviderDefect) async throws {
         try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.lifetime = 2 }
-            #expect(try await browser.signIn().status == 303)
-            site.provider.change(fault.make)
+            #expect(try await browser.logIn().status == 303)
+            site.provider.change(defect.make)
             let cookies = browser.cookies.map(\.value)
             let last = try await browser.open { $0.status != 200 || $0["set-cookie"] != nil }
-            #expect(try last.status != 200 && !browser.isSignedIn() && site.provider.refreshes == 1)
+            #expect(try last.status != 200 && !browser.isLoggedIn() && site.provider.refreshes == 1)
             #expect(Set(browser.cookies.map(\.value)) == Set(cookies))
         }
     }
@@ -250,9 +250,9 @@ struct OIDCRejectionTests {
     @Test("an access token of an unknown type (RFC 6749 7.1)")
     func tokenType() async throws {
         try await OIDCTestSite.run { site, browser in
-            site.provider.change { $0.tokenAnswer["token_type"] = #""DPoP""# }
-            try await browser.signIn()
-            #expect(try browser.isSignedIn())
+            site.provider.change { $0.tokenResponse["token_type"] = #""DPoP""# }
+            try await browser.logIn()
+            #expect(try browser.isLoggedIn())
             #expect(!site.provider.requests.contains { $0.target == "/person" })
         }
     }

@@ -17,12 +17,12 @@ struct OIDCLoginTests {
             for name in ["state", "nonce", "code_challenge"] {
                 #expect(asked[name] != nil && asked[name] != next[name])
             }
-            let second = try browser.comeBack(try site.provider.authorize(first))
+            let second = try browser.callback(try site.provider.authorize(first))
             #expect(second["location"] == "http://a.example/report?a=1&b=%26")
-            for answer in [first, second] {
-                #expect(answer.status == 303 && answer["cache-control"] == "no-store")
-                #expect(answer["referrer-policy"] == "no-referrer")
-                let cookie = try #require(answer["set-cookie"])
+            for response in [first, second] {
+                #expect(response.status == 303 && response["cache-control"] == "no-store")
+                #expect(response["referrer-policy"] == "no-referrer")
+                let cookie = try #require(response["set-cookie"])
                 #expect(cookie.hasPrefix("__Host-") && cookie.contains("; Path=/;") && !cookie.contains("Domain"))
                 #expect(cookie.hasSuffix("; Secure; HttpOnly; SameSite=Lax"))
             }
@@ -36,8 +36,8 @@ struct OIDCLoginTests {
         try await OIDCTestSite.run { site, browser in
             _ = try await browser.begin()
             let client = try browser.node.client()
-            for answer in [try client.get("/", "Accept: */*"), try browser.open(mode: "cors")] {
-                #expect(answer.status == 401 && answer["www-authenticate"] == "Bearer" && answer["set-cookie"] == nil)
+            for response in [try client.get("/", "Accept: */*"), try browser.open(mode: "cors")] {
+                #expect(response.status == 401 && response["www-authenticate"] == "Bearer" && response["set-cookie"] == nil)
             }
             #expect(try client.get("/", "Authorization: Bearer \(site.provider.token())").status == 401)
             #expect(try client.get("/", "Accept: text/html").status == 303)
@@ -56,7 +56,7 @@ struct OIDCLoginTests {
             let bearer = "Authorization: Bearer \(site.provider.token())"
             #expect(try client.get("/", bearer, "X-Groups: root").text == "ops")
             #expect(try client.get("/", bearer + "A").status == 401 && client.get("/people", bearer).status == 401)
-            try await browser.signIn()
+            try await browser.logIn()
             // An application's bearer token is accepted alongside the cookie.
             #expect(try browser.open("/people", "Authorization: Bearer own").status == 200)
             #expect(site.backend.requests.last?["authorization"] == "Bearer own")
@@ -76,9 +76,9 @@ struct OIDCLoginTests {
             backs.append(try await browser.begin("/100"))
             #expect(browser.cookies.count == 100)
             for number in [99, 100, 0] {
-                #expect(try browser.comeBack(backs[number])["location"] == "http://a.example/\(number)")
+                #expect(try browser.callback(backs[number])["location"] == "http://a.example/\(number)")
             }
-            #expect(try browser.isSignedIn())
+            #expect(try browser.isLoggedIn())
         }
     }
 
@@ -86,10 +86,10 @@ struct OIDCLoginTests {
     func post() async throws {
         try await OIDCTestSite.run { site, browser in
             _ = try await browser.begin()
-            let answer = try browser.open("/save", "Referer: http://a.example/form?id=7", method: "POST")
-            #expect(answer.status == 303 && site.backend.requests.isEmpty)
+            let response = try browser.open("/save", "Referer: http://a.example/form?id=7", method: "POST")
+            #expect(response.status == 303 && site.backend.requests.isEmpty)
             #expect(
-                try browser.comeBack(try site.provider.authorize(answer))["location"] == "http://a.example/form?id=7"
+                try browser.callback(try site.provider.authorize(response))["location"] == "http://a.example/form?id=7"
             )
             #expect(try browser.open("/save", method: "POST").status == 200 && site.backend.requests[0].text == "a=1")
         }
@@ -101,7 +101,7 @@ struct OIDCLoginTests {
             let target = "/search?q=" + String(repeating: "x", count: size)
             let back = try await browser.begin(target)
             #expect(back["state"]?.count ?? 0 < 300)
-            #expect(try browser.comeBack(back)["location"] == "http://a.example" + (size < 2_800 ? target : "/search"))
+            #expect(try browser.callback(back)["location"] == "http://a.example" + (size < 2_800 ? target : "/search"))
             #expect(browser.cookies.count == 2)
         }
     }
@@ -117,7 +117,7 @@ struct OIDCLoginTests {
                 $0.claims["groups"] = #"["a,admins", "b\r\nX-Admin: 1"]"#
                 $0.claims["email_verified"] = "false"
             }
-            try await browser.signIn()
+            try await browser.logIn()
             for path in ["/", "/open", "/own"] {
                 try browser.open(path, "X-User: root", "X_User: root", "x-email: root@example.com", "X-Groups: root")
                 try browser.open(path, "Connection: x-user", "X-C: 1")
@@ -148,7 +148,7 @@ struct OIDCLoginTests {
     func allow(rule: String, claims: MockOIDCProvider.Changes, isAllowed: Bool) async throws {
         try await OIDCTestSite.run("allow: \(rule)") { site, browser in
             site.provider.change { $0.claims = claims }
-            try await browser.signIn()
+            try await browser.logIn()
             let page = try browser.open()
             #expect(page.status == (isAllowed ? 200 : 403) && page.text.contains("/oauth2/sign_out") != isAllowed)
             #expect(try browser.open(mode: "cors").status == page.status)
@@ -163,10 +163,10 @@ struct OIDCLoginTests {
         } _: { site, browser in
             // Some providers return groups only from the userinfo endpoint.
             site.provider.change { ($0.claims["groups"], $0.userInfo["groups"]) = ("", #"["dev"]"#) }
-            try await browser.signIn()
+            try await browser.logIn()
             #expect(try browser.open().text == "dev" && browser.open("/admin").status == 403)
             #expect(try browser.open("/short", mode: "cors").status == 401)
-            try await browser.signIn("/short")
+            try await browser.logIn("/short")
             #expect(try browser.open("/short").status == 200)
         }
     }
@@ -174,20 +174,20 @@ struct OIDCLoginTests {
     @Test("a cookie is valid only unmodified and on its host")
     func cookies() async throws {
         try await OIDCTestSite.run { _, browser in
-            try await browser.signIn()
+            try await browser.logIn()
             let place = try #require(browser.session)
             let value = browser.cookies[place].value
             let middle = value.index(value.startIndex, offsetBy: 60)
             let changed = value[..<middle] + (value[middle] == "A" ? "B" : "A") + value[middle...].dropFirst()
-            #expect(try browser.isSignedIn())
+            #expect(try browser.isLoggedIn())
             for text in [String(changed), String(value.dropLast(4)), String(value.prefix(8)), ""] {
                 let other = browser.copy
                 other.cookies[place].value = text
-                #expect(try !other.isSignedIn())
+                #expect(try !other.isLoggedIn())
             }
             for (host, isTaken) in [("b.example", false), ("a.example:8443", false), ("A.Example", true)] {
                 browser.host = host
-                #expect(try browser.isSignedIn() == isTaken)
+                #expect(try browser.isLoggedIn() == isTaken)
             }
         }
     }
@@ -197,15 +197,15 @@ struct OIDCLoginTests {
         try await OIDCTestSite.run(routes: { _ in "{match: {path: /open}, openid: off, pool: main}" }) { site, browser in
             site.provider.change { $0.lifetime = 2 }
             let back = try await browser.begin()
-            try browser.copy.comeBack(back.merging(["iss": "other"]) { $1 })
-            try browser.comeBack(back)
+            try browser.copy.callback(back.merging(["iss": "other"]) { $1 })
+            try browser.callback(back)
             var secrets = browser.cookies.map(\.value).filter { $0.count > 1 } + [back["state"] ?? "", "s3cret"]
             try await browser.open { $0["set-cookie"] != nil }
             let pairs = browser.cookies.map { "\($0.name)=\($0.value)" }
             try #require(pairs.count == 2)
-            let fields = "Cookie: a=1; \(pairs[0])\r\nX-Between: 1\r\nCookie: \(pairs[1]); __Host-apus-web=2"
+            let headers = "Cookie: a=1; \(pairs[0])\r\nX-Between: 1\r\nCookie: \(pairs[1]); __Host-apus-web=2"
             for (listener, path) in [("web", "/"), ("web", "/open"), ("other", "/")] {
-                #expect(try Client(browser.node.endpoint(listener)).get(path, fields).status == 200)
+                #expect(try Client(browser.node.endpoint(listener)).get(path, headers).status == 200)
                 #expect(site.backend.requests.last?.values("cookie") == ["a=1; __Host-apus-web=2"])
                 #expect(site.backend.requests.last?["x-between"] == "1")
             }
@@ -224,8 +224,8 @@ struct OIDCLoginTests {
     @Test("the client secret moves to Authorization if the provider rejects it in the body", arguments: [400, 401])
     func secretInField(status: Int) async throws {
         try await OIDCTestSite.run { site, browser in
-            site.provider.change { $0.refusalOfBody = status }
-            #expect(try await browser.signIn().status == 303)
+            site.provider.change { $0.rejectionOfBody = status }
+            #expect(try await browser.logIn().status == 303)
             try await browser.open { $0.status == 200 }
             try browser.open("/oauth2/sign_out")
             #expect(site.provider.state.now.grants.isEmpty)

@@ -7,7 +7,7 @@ struct KnownLoadCounts: Sendable {
     private(set) var own: [Int]
     /// The others' requests in flight at each backend: the sum of their last reports.
     private(set) var others: [Int]
-    private var told: [Int: [Int]] = [:]
+    private var reported: [Int: [Int]] = [:]
 
     init(backends: Int) {
         own = Array(repeating: 0, count: backends)
@@ -26,17 +26,17 @@ struct KnownLoadCounts: Sendable {
 
     mutating func receive(_ counts: [Int], from member: Int) {
         forget(member)
-        told[member] = counts
+        reported[member] = counts
         for backend in counts.indices { others[backend] += counts[backend] }
     }
 
     /// Drops the reports of members that are not in `living`.
-    mutating func keep(_ living: [Int]) {
-        for member in told.keys where !living.contains(member) { forget(member) }
+    mutating func retain(_ live: [Int]) {
+        for member in reported.keys where !live.contains(member) { forget(member) }
     }
 
     private mutating func forget(_ member: Int) {
-        guard let last = told.removeValue(forKey: member) else { return }
+        guard let last = reported.removeValue(forKey: member) else { return }
         for backend in last.indices { others[backend] -= last[backend] }
     }
 

@@ -24,7 +24,7 @@ protocol DispatchPolicy {
     mutating func refresh(at now: Double)
 
     /// Sets the live members, including this node, and drops the reports of all others.
-    mutating func setMembers(_ living: [Int], at now: Double)
+    mutating func setMembers(_ live: [Int], at now: Double)
 
     /// Sets the backends' weights; 0 for one that is down or has not joined yet.
     mutating func setWeights(_ weights: [Int], at now: Double)

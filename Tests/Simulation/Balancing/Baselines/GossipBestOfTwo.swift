@@ -42,8 +42,8 @@ extension GossipBestOfTwo: DispatchPolicy {
 
     mutating func refresh(at now: Double) {}
 
-    mutating func setMembers(_ living: [Int], at now: Double) {
-        board.keep(living)
+    mutating func setMembers(_ live: [Int], at now: Double) {
+        board.retain(live)
     }
 
     mutating func setWeights(_ weights: [Int], at now: Double) {

@@ -19,7 +19,7 @@ struct StochasticCoordination: Sendable {
     private var weights: [Int]
     private let interval: Double
     private var own: [Int]
-    private var told: [Int: ReceivedReport] = [:]
+    private var reports: [Int: ReceivedReport] = [:]
     /// Cumulative probabilities of the backends, not normalized.
     private var cumulative: [Double] = []
     private var arrivals = 0
@@ -36,14 +36,14 @@ struct StochasticCoordination: Sendable {
         self.interval = interval
         own = weights.map { _ in 0 }
         holds = weights.map { _ in 0 }
-        computeChances(at: 0)
+        computeProbabilities(at: 0)
     }
 
     /// Computes the probabilities that minimize the expected squared distance from the water level.
     ///
     /// With `a` requests to come, probabilities p and in flight q, the derivative of the sum over backends of `((q + a p - level
     /// w)^2 + a p (1 - p)) / w` is zero where `p = (k w - 2 q - 1) / 2 (a - 1)`, and k makes the positive ones sum to 1.
-    private mutating func computeChances(at now: Double) {
+    private mutating func computeProbabilities(at now: Double) {
         let (left, unseen) = estimate(at: now)
         let floors = left.indices.map { 2 * (left[$0] + Double(own[$0])) + 1 }
         let order = weights.indices.filter { weights[$0] > 0 }
@@ -68,7 +68,7 @@ struct StochasticCoordination: Sendable {
     private func estimate(at now: Double) -> (left: [Double], unseen: Double) {
         var left = weights.map { _ in 0.0 }
         var unseen = 0.0
-        for member in told.values {
+        for member in reports.values {
             let age = now - member.at
             for backend in left.indices where member.load.inFlight[backend] > 0 {
                 left[backend] += Double(member.load.inFlight[backend]) * shareLeft(after: age, of: holds[backend])
@@ -110,19 +110,19 @@ extension StochasticCoordination: DispatchPolicy {
     }
 
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
-        told[member] = ReceivedReport(load: load, at: now)
+        reports[member] = ReceivedReport(load: load, at: now)
     }
 
     mutating func refresh(at now: Double) {
-        computeChances(at: now)
+        computeProbabilities(at: now)
     }
 
-    mutating func setMembers(_ living: [Int], at now: Double) {
-        told = told.filter { living.contains($0.key) }
+    mutating func setMembers(_ live: [Int], at now: Double) {
+        reports = reports.filter { live.contains($0.key) }
     }
 
     mutating func setWeights(_ weights: [Int], at now: Double) {
         self.weights = weights
-        computeChances(at: now)
+        computeProbabilities(at: now)
     }
 }

@@ -9,12 +9,12 @@ import Base
 struct SummedLeastConnections: Sendable {
     private var board: KnownLoadCounts
     private var weights: [Int]
-    private let hearsOthers: Bool
+    private let usesPeerReports: Bool
 
-    init(weights: [Int], hearsOthers: Bool) {
+    init(weights: [Int], usesPeerReports: Bool) {
         board = KnownLoadCounts(backends: weights.count)
         self.weights = weights
-        self.hearsOthers = hearsOthers
+        self.usesPeerReports = usesPeerReports
     }
 }
 
@@ -32,13 +32,13 @@ extension SummedLeastConnections: DispatchPolicy {
     }
 
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
-        if hearsOthers { board.receive(load.inFlight, from: member) }
+        if usesPeerReports { board.receive(load.inFlight, from: member) }
     }
 
     mutating func refresh(at now: Double) {}
 
-    mutating func setMembers(_ living: [Int], at now: Double) {
-        board.keep(living)
+    mutating func setMembers(_ live: [Int], at now: Double) {
+        board.retain(live)
     }
 
     mutating func setWeights(_ weights: [Int], at now: Double) {

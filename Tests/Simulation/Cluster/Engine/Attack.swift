@@ -14,7 +14,7 @@ struct SimulatedAttacker {
         /// Packets that are empty, oversized or of another version.
         case odd
         /// Well-formed messages from nonexistent members, in an insecure cluster.
-        case invented
+        case forged
     }
 
     private static let memory = 64
@@ -66,7 +66,7 @@ struct SimulatedAttacker {
         case .odd:
             let size = [0, 1, 27, 1_201, 1_600][random.below(5)]
             datagram.bytes = [UInt8](repeating: 0xFF, count: size)
-        case .invented: datagram.bytes = inventedPayload(of: datagram.sender)
+        case .forged: datagram.bytes = forgedPayload(of: datagram.sender)
         }
         return (datagram, host)
     }
@@ -76,7 +76,7 @@ struct SimulatedAttacker {
     }
 
     /// Forges member records, overrides and load reports with random values.
-    private mutating func inventedPayload(of sender: MemberIdentity) -> [UInt8] {
+    private mutating func forgedPayload(of sender: MemberIdentity) -> [UInt8] {
         var writer = PayloadWriter(limit: 1_100)
         for _ in 0...random.below(6) {
             let stranger = MemberIdentity(name: "x\(random.below(3_000))", epoch: sender.epoch)
@@ -85,22 +85,22 @@ struct SimulatedAttacker {
                 incarnation: random.next() >> UInt64(16 + random.below(48)),
                 state: MemberState.allCases[random.below(4)],
                 address: SimulatedHost.address(1_000 + random.below(5_000)),
-                facts: MemberMetadata(host: "x"),
+                metadata: MemberMetadata(host: "x"),
                 accuser: random.next(),
                 ageSeconds: UInt64(random.below(100_000))
             )
             writer.member(record)
             let subject = BackendOverride.Subject(pool: "x\(random.below(5_000))", backend: "x", property: .weight)
             let time = HybridTime(milliseconds: random.next() >> 17, counter: 0)
-            writer.decision(BackendOverride(subject: subject, value: nil, time: time, origin: "x"))
+            writer.backendOverride(BackendOverride(subject: subject, value: nil, time: time, origin: "x"))
             writer.ping(Ping(sequence: random.next(), target: .anyone, wantsRecord: true))
             var part = LoadMessage(sequence: random.next(), wantsRelay: random.below(2) == 0)
             part.report.counts = [.init(key: BackendKey(rawValue: random.next()), inFlight: 1)]
-            part.opinions = [
+            part.healthReports = [
                 HealthReport(key: BackendKey(rawValue: random.next()), isUp: true, streak: 1, ageMilliseconds: 0)
             ]
             writer.load(part)
-            writer.digest(Digest(members: random.next(), overrides: random.next()), isAnswer: false)
+            writer.digest(Digest(members: random.next(), overrides: random.next()), isResponse: false)
         }
         return writer.bytes
     }
@@ -108,12 +108,12 @@ struct SimulatedAttacker {
 
 extension ClusterSimulation {
     /// Sends a burst of attacker packets.
-    func throwJunk(_ kind: SimulatedAttacker.Kind, _ count: Int) {
+    func injectJunk(_ kind: SimulatedAttacker.Kind, _ count: Int) {
         guard attack.isWatching else {
             attack.isWatching = true
             return
         }
-        if !scenario.isSealed { judge.isHostile = true }
+        if !scenario.isSealed { checker.isHostile = true }
         for index in 0..<count {
             let wall = Self.wallStart + UInt64(now / 1_000)
             guard
@@ -124,7 +124,7 @@ extension ClusterSimulation {
                     wall: wall
                 )
             else { return }
-            figures.junk += 1
+            statistics.junk += 1
             // Delay replays so that they do not overtake the original.
             let delay: Int64 = kind == .replayed ? 400_000 : 100
             queue.add(.datagram(datagram, host: host), at: now + delay + Int64(index) * 20)

@@ -2,7 +2,7 @@
 
 extension ClusterSimulation {
     /// How long a request over TCP waits for its response, in microseconds.
-    private var patience: Int64 { Int64(scenario.settings.exchangeTimeout.wholeMilliseconds) * 1_000 }
+    private var timeout: Int64 { Int64(scenario.settings.exchangeTimeout.wholeMilliseconds) * 1_000 }
 
     /// Performs the effects of a machine, as the cluster's runner does.
     func perform(_ effects: [GossipEffect], of process: SimulatedProcess) {
@@ -15,38 +15,38 @@ extension ClusterSimulation {
                 let time = max(at.wholeMicroseconds, now)
                 queue.add(.wake(process, number: process.wakeNumber), at: time)
             case .publish(let view):
-                judge.publish(view, by: process, of: self)
+                checker.publish(view, by: process, of: self)
                 process.view = view
                 process.health?.apply(view, now: .microseconds(now), using: &random)
                 log { "\(process.identity) sees \(view.summary)" }
             case .load(let member, let report):
-                judge.hear(loadOf: member, report, by: process)
+                checker.hear(loadOf: member, report, by: process)
                 var heard = process.loads[member] ?? SimulatedProcess.ReceivedLoad()
                 heard.inFlight = report.inFlight
                 for count in report.counts { heard.counts[count.key] = count.inFlight }
                 process.loads[member] = heard
-            case .opinions(let member, let opinions):
-                judge.hear(opinionsOf: member, by: process)
-                process.health?.hear(opinions, from: member.name, now: .microseconds(now), using: &random)
-                for opinion in opinions { process.opinions[member, default: [:]][opinion.key] = opinion }
-            case .gone(let member):
-                judge.hear(goneOf: member, by: process)
+            case .healthReports(let member, let healthReports):
+                checker.hear(healthReportsOf: member, by: process)
+                process.health?.hear(healthReports, from: member.name, now: .microseconds(now), using: &random)
+                for healthReport in healthReports { process.healthReports[member, default: [:]][healthReport.key] = healthReport }
+            case .memberGone(let member):
+                checker.hear(goneOf: member, by: process)
                 process.health?.forget(member.name, now: .microseconds(now), using: &random)
                 process.loads[member] = nil
-                process.opinions[member] = nil
-            case .keep(let decisions):
-                judge.keep(decisions, by: process)
-                hosts[process.host].kept = decisions
+                process.healthReports[member] = nil
+            case .persist(let overrides):
+                checker.keep(overrides, by: process)
+                hosts[process.host].savedOverrides = overrides
             case .joined: process.isJoined = true
-            case .alone, .surveyed, .found, .certificateDigest, .certificates: break
-            case .nameTaken(let holder, _): process.holder = holder
-            case .outlived(let holder): process.outlivedBy = holder
-            case .note(let note):
-                figures.count(note)
+            case .alone, .surveyed, .resolved, .certificateDigest, .certificates: break
+            case .nameConflict(let holder, _): process.nameHolder = holder
+            case .staleEpoch(let holder): process.supersededBy = holder
+            case .log(let note):
+                statistics.count(note)
                 log { "\(process.identity) notes \(note)" }
             }
         }
-        judge.end(process)
+        checker.end(process)
     }
 
     // MARK: Packets
@@ -62,15 +62,15 @@ extension ClusterSimulation {
         var bytes = payload
         if process.seals != nil {
             guard let sealed = process.seals?.sealer.packet(payload) else {
-                return judge.object("a payload of \(payload.count) bytes cannot be sealed for a packet")
+                return checker.fail("a payload of \(payload.count) bytes cannot be sealed for a packet")
             }
             bytes = sealed
         }
-        judge.send(payload, sealed: bytes.count, to: address, by: process)
-        figures.packets += 1
-        figures.bytes += bytes.count
-        figures.packetMax = max(figures.packetMax, bytes.count)
-        guard let target = places[address] else { return }
+        checker.send(payload, sealed: bytes.count, to: address, by: process)
+        statistics.packets += 1
+        statistics.bytes += bytes.count
+        statistics.packetMax = max(statistics.packetMax, bytes.count)
+        guard let target = hostIndices[address] else { return }
         let datagram = Datagram(bytes: bytes, sender: process.identity, source: host.address)
         if attack.isWatching { attack.watch(datagram, to: target) }
         for delay in network.arrivals(from: host.index, to: target, using: &random) {
@@ -90,36 +90,36 @@ extension ClusterSimulation {
         var mark: SealedMessageID?
         if process.seals != nil {
             guard let sealed = process.seals?.sealer.request(payload) else {
-                return judge.object("a request of \(payload.count) bytes cannot be sealed")
+                return checker.fail("a request of \(payload.count) bytes cannot be sealed")
             }
             (bytes, mark) = (sealed.frame, sealed.mark)
         }
-        figures.streams += 1
-        figures.frameMax = max(figures.frameMax, bytes.count)
+        statistics.streams += 1
+        statistics.frameMax = max(statistics.frameMax, bytes.count)
         process.requests.updateValue(mark, forKey: id)
-        queue.add(.requestFailed(process, id: id), at: now + patience)
-        guard let target = places[address], !hosts[process.host].doSendsFail else { return }
-        switch network.streamFate(from: process.host, to: target, using: &random) {
+        queue.add(.requestFailed(process, id: id), at: now + timeout)
+        guard let target = hostIndices[address], !hosts[process.host].doSendsFail else { return }
+        switch network.connectionOutcome(from: process.host, to: target, using: &random) {
         case .blocked: break
         case .refused(let delay): queue.add(.requestFailed(process, id: id), at: now + delay)
-        case .through(let delay, let answerDelay):
+        case .delivered(let delay, let responseDelay):
             let request = SimulatedTCPRequest(
                 bytes: bytes,
                 requester: process,
                 identity: process.identity,
                 id: id,
-                delay: answerDelay
+                delay: responseDelay
             )
             queue.add(.request(request, host: target), at: now + delay)
         }
     }
 
-    func receive(_ request: SimulatedTCPRequest, _ happening: SimulationEvent, at host: SimulatedHost) {
+    func receive(_ request: SimulatedTCPRequest, _ event: SimulationEvent, at host: SimulatedHost) {
         guard let process = host.process else {
             return queue.add(.requestFailed(request.requester, id: request.id), at: now + 200)
         }
         guard host.stop == nil else {
-            if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(happening) }
+            if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(event) }
             return
         }
         var (payload, sender, mark) = (request.bytes, request.identity, SealedMessageID?.none)
@@ -129,36 +129,36 @@ extension ClusterSimulation {
             }
             (payload, sender, mark) = (opened, seal.sender, seal)
         }
-        judge.begin(process, heard: sender, junk: nil)
-        figures.steps += 1
-        let (answer, effects) = process.machine.answer(now: moment(of: host), request: payload, sender: sender)
-        var frame = answer
-        if let answer, let mark { frame = process.seals?.sealer.answer(answer, to: mark) }
+        checker.begin(process, heard: sender, junk: nil)
+        statistics.steps += 1
+        let (response, effects) = process.machine.respond(now: moment(of: host), request: payload, sender: sender)
+        var frame = response
+        if let response, let mark { frame = process.seals?.sealer.response(response, to: mark) }
         perform(effects, of: process)
-        figures.frameMax = max(figures.frameMax, frame?.count ?? 0)
+        statistics.frameMax = max(statistics.frameMax, frame?.count ?? 0)
         if let frame, let delay = request.delay, network.isStreamOpen(request.requester.host, host.index) {
-            let answer = SimulatedTCPResponse(
+            let response = SimulatedTCPResponse(
                 bytes: frame,
                 requester: request.requester,
                 id: request.id,
                 sender: process.identity
             )
-            queue.add(.answer(answer), at: now + delay)
+            queue.add(.response(response), at: now + delay)
         }
-        beginAnewIfOutlived(process)
+        restartIfEpochIsStale(process)
     }
 
-    func takeAnswer(_ answer: SimulatedTCPResponse, mark: SealedMessageID?) {
-        let process = answer.requester
-        var (payload, sender) = (Optional(answer.bytes), Optional(answer.sender))
+    func takeResponse(_ response: SimulatedTCPResponse, mark: SealedMessageID?) {
+        let process = response.requester
+        var (payload, sender) = (Optional(response.bytes), Optional(response.sender))
         if let mark {
-            if case .opened(let opened, _, let seal) = process.seals?.opener.answer(answer.bytes, to: mark) {
+            if case .opened(let opened, _, let seal) = process.seals?.opener.response(response.bytes, to: mark) {
                 (payload, sender) = (opened, seal.sender)
             } else {
                 (payload, sender) = (nil, nil)
             }
         }
-        step(process, .exchangeEnded(id: answer.id, answer: payload, sender: sender), heard: sender)
+        step(process, .exchangeEnded(id: response.id, response: payload, sender: sender), heard: sender)
     }
 }
 

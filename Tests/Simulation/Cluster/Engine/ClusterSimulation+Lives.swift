@@ -11,8 +11,8 @@ extension ClusterSimulation {
         guard host.process == nil else { return }
         let moment = moment(of: host)
         let identity = MemberIdentity(name: host.name, epoch: epoch ?? moment.wallMilliseconds)
-        host.lives += 1
-        let facts = MemberMetadata(
+        host.processCount += 1
+        let metadata = MemberMetadata(
             host: "h\(index)",
             instance: UInt16(index),
             zone: "z\(index % 3)",
@@ -22,22 +22,22 @@ extension ClusterSimulation {
         var settings = scenario.settings
         settings.payloadMax = min(settings.payloadMax, PacketSealer.payloadMax(name: host.name))
         let machine = GossipMachine(
-            own: identity,
+            local: identity,
             address: host.address,
-            facts: facts,
+            metadata: metadata,
             settings: settings,
             seed: random.next()
         )
-        let process = SimulatedProcess(host: index, identity: identity, facts: facts, machine: machine, begunAt: now)
+        let process = SimulatedProcess(host: index, identity: identity, metadata: metadata, machine: machine, begunAt: now)
         if scenario.isSealed {
             process.seals = SimulatedSealing(own: identity, ring: SimulatedSealing.ring(keyNumbers), settings: settings)
         }
         process.fillLoad(scenario, using: &random)
         host.process = process
         beginHealth(process)
-        judge.begin(process)
+        checker.begin(process)
         log { "\(identity) begins" }
-        if !host.kept.isEmpty { step(process, .restored(host.kept)) }
+        if !host.savedOverrides.isEmpty { step(process, .restored(host.savedOverrides)) }
         step(process, .start(seeds: scenario.seeds.map(SimulatedHost.address)))
         if let interval = scenario.interval {
             queue.add(.tick(process), at: now + Int64(random.below(Int(interval))))
@@ -46,19 +46,19 @@ extension ClusterSimulation {
 
     /// Kills a process.
     func end(_ process: SimulatedProcess) {
-        guard process.life != .ended else { return }
+        guard process.lifecycle != .ended else { return }
         log { "\(process.identity) ends" }
-        process.life = .ended
+        process.lifecycle = .ended
         hosts[process.host].process = nil
-        judge.end(lifeOf: process, of: self)
+        checker.end(lifeOf: process, of: self)
     }
 
     /// A process leaves the cluster, and ends soon afterwards.
     func leave(_ index: Int) {
         guard let process = hosts[index].running, hosts[index].stop == nil else { return }
-        judge.leave(process, of: self)
+        checker.leave(process, of: self)
         step(process, .leave)
-        process.life = .left
+        process.lifecycle = .left
         queue.add(.end(process), at: now + Self.lingering)
     }
 
@@ -83,12 +83,12 @@ extension ClusterSimulation {
         } else {
             waiting = waiting.filter { !$0.isTimer } + waiting.filter(\.isTimer)
         }
-        for (index, happening) in waiting.enumerated() { queue.add(happening, at: now + Int64(index) * 5) }
+        for (index, event) in waiting.enumerated() { queue.add(event, at: now + Int64(index) * 5) }
     }
 
     /// Restarts a process with a new epoch if the cluster knows a later one for its name, as the real runner does.
-    func beginAnewIfOutlived(_ process: SimulatedProcess) {
-        guard let holder = process.outlivedBy, process.life == .running else { return }
+    func restartIfEpochIsStale(_ process: SimulatedProcess) {
+        guard let holder = process.supersededBy, process.lifecycle == .running else { return }
         let host = hosts[process.host]
         let epoch = max(moment(of: host).wallMilliseconds, holder.epoch + 1)
         end(process)

@@ -9,7 +9,7 @@ extension ClusterSimulation {
     private static let additionsMax = 8
 
     /// The time between two checks whether all nodes agree, in microseconds.
-    private var lookInterval: Int64 { hosts.count > 12 ? 100_000 : 25_000 }
+    private var convergenceCheckInterval: Int64 { hosts.count > 12 ? 100_000 : 25_000 }
 
     /// Performs one step of the scenario.
     func perform(_ step: ScenarioStep) {
@@ -20,42 +20,42 @@ extension ClusterSimulation {
             begin(index)
         case .pass(let duration): pass(duration.wholeMicroseconds)
         case .crash(let index): crash(index)
-        case .restart(let index, let keeps): restart(index, keepsDecisions: keeps)
+        case .restart(let index, let keeps): restart(index, keepsOverrides: keeps)
         case .leave(let index): leave(index)
         case .stop(let index, let duration):
-            judge.stop(for: duration, of: self)
+            checker.stop(for: duration, of: self)
             stop(index, for: duration.wholeMicroseconds)
         case .cut(let cut):
-            judge.disturb("a cut in the network")
+            checker.disturb("a cut in the network")
             network.cuts.append(cut)
         case .harmlessCut(let cut): network.cuts.append(cut)
         case .heal: network.cuts = []
         case .quality(let quality):
-            if quality.loss > 0.1 { judge.disturb("a loss of \(quality.loss)") }
+            if quality.loss > 0.1 { checker.disturb("a loss of \(quality.loss)") }
             network.quality = quality
         case .setClock(let index, let milliseconds): hosts[index].clockOffset = milliseconds
-        case .decide(let index, let subject, let isTakenBack): decide(index, subject, isTakenBack: isTakenBack)
+        case .setOverride(let index, let subject, let isCleared): setOverride(index, subject, isCleared: isCleared)
         case .forget(let index, let other):
             if let process = hosts[index].running { self.step(process, .forget(scenario.name(ofHost: other))) }
-        case .facts(let index): changeFacts(index)
-        case .opinions(let index): changeOpinions(index)
+        case .metadata(let index): changeMetadata(index)
+        case .healthReports(let index): changeHealthReports(index)
         case .load(let index): changeLoad(index)
         case .loseBackends(let index): hosts[index].running?.loseBackends()
-        case .junk(let kind, let count): throwJunk(kind, count)
+        case .junk(let kind, let count): injectJunk(kind, count)
         case .seeds(let index, let places):
             if let process = hosts[index].running { self.step(process, .seeds(places.map(SimulatedHost.address))) }
         case .backends(let change):
             log { "\(change.name)" }
             backends?.change(change, at: .microseconds(now))
         case .failSends(let index, let duration):
-            judge.disturb("sends that fail")
+            checker.disturb("sends that fail")
             hosts[index].doSendsFail = true
             queue.add(.sendsAgain(host: index), at: now + duration.wholeMicroseconds)
         case .keys(let index, let numbers): replaceKeys(index, numbers)
         case .newKeys(let numbers): keyNumbers = numbers
         case .settle(let claim, let bound): settle(claim, within: bound)
-        case .check(let name, let isSo):
-            if !isSo(self) { judge.object("check failed: \(name)") }
+        case .check(let name, let holds):
+            if !holds(self) { checker.fail("check failed: \(name)") }
         }
     }
 
@@ -66,13 +66,13 @@ extension ClusterSimulation {
         end(process)
     }
 
-    private func restart(_ index: Int, keepsDecisions: Bool) {
+    private func restart(_ index: Int, keepsOverrides: Bool) {
         crash(index)
-        if !keepsDecisions { hosts[index].kept = [] }
+        if !keepsOverrides { hosts[index].savedOverrides = [] }
         begin(index)
     }
 
-    private func decide(_ index: Int, _ subject: Int, isTakenBack: Bool) {
+    private func setOverride(_ index: Int, _ subject: Int, isCleared: Bool) {
         guard let process = hosts[index].running, hosts[index].stop == nil else { return }
         lastValue += 1
         let about = BackendOverride.Subject(
@@ -80,46 +80,46 @@ extension ClusterSimulation {
             backend: "b\(subject % 8)",
             property: subject.isMultiple(of: 2) ? .weight : .drain
         )
-        let earlier = process.machine.decisions[about]
-        step(process, .decide(about, value: isTakenBack ? nil : lastValue, expiry: nil))
-        guard let decision = process.machine.decisions[about], decision != earlier else {
-            if process.machine.decisions.all.count(where: { $0.kind == .override }) >= scenario.settings.overridesMax {
+        let earlier = process.machine.overrides[about]
+        step(process, .setOverride(about, value: isCleared ? nil : lastValue, expiry: nil))
+        guard let backendOverride = process.machine.overrides[about], backendOverride != earlier else {
+            if process.machine.overrides.all.count(where: { $0.kind == .override }) >= scenario.settings.overridesMax {
                 return
             }
-            return judge.object("\(process.identity) decided on \(about) and nothing changed")
+            return checker.fail("\(process.identity) decided on \(about) and nothing changed")
         }
-        log { "\(process.identity) decides \(decision)" }
-        judge.decide(decision, after: earlier, by: process, of: self)
+        log { "\(process.identity) decides \(backendOverride)" }
+        checker.decide(backendOverride, after: earlier, by: process, of: self)
         // Members announce support for additions in their load reports.
-        if subject < Self.additionsMax, scenario.interval != nil { list(process, subject, isTakenBack: isTakenBack) }
+        if subject < Self.additionsMax, scenario.interval != nil { setPresence(process, subject, isCleared: isCleared) }
     }
 
     /// Adds or removes a backend alongside some overrides, so that every scenario covers additions.
-    private func list(_ process: SimulatedProcess, _ subject: Int, isTakenBack: Bool) {
+    private func setPresence(_ process: SimulatedProcess, _ subject: Int, isCleared: Bool) {
         let about = BackendOverride.Subject(pool: "p", backend: "10.0.0.\(subject):80", property: .presence)
-        let value = isTakenBack ? nil : lastValue.isMultiple(of: 3) ? BackendOverride.removed : lastValue % 257
-        step(process, .decide(about, value: value, expiry: nil))
-        if process.machine.decisions[about]?.value != value {
-            judge.object("\(process.identity) decided on \(about) and nothing changed")
+        let value = isCleared ? nil : lastValue.isMultiple(of: 3) ? BackendOverride.removed : lastValue % 257
+        step(process, .setOverride(about, value: value, expiry: nil))
+        if process.machine.overrides[about]?.value != value {
+            checker.fail("\(process.identity) decided on \(about) and nothing changed")
         }
     }
 
-    private func changeFacts(_ index: Int) {
+    private func changeMetadata(_ index: Int) {
         guard let process = hosts[index].running, hosts[index].stop == nil else { return }
         lastValue += 1
-        process.facts.isDraining.toggle()
-        process.facts.zone = "z\(lastValue)"
-        step(process, .facts(process.facts))
+        process.metadata.isDraining.toggle()
+        process.metadata.zone = "z\(lastValue)"
+        step(process, .metadata(process.metadata))
     }
 
-    private func changeOpinions(_ index: Int) {
+    private func changeHealthReports(_ index: Int) {
         guard let process = hosts[index].running else { return }
-        for key in process.ownOpinions.indices where random.below(2) == 0 {
-            process.ownOpinions[key].isUp.toggle()
-            process.ownOpinions[key].streak = 1
-            process.ownOpinions[key].ageMilliseconds = 0
+        for key in process.ownHealthReports.indices where random.below(2) == 0 {
+            process.ownHealthReports[key].isUp.toggle()
+            process.ownHealthReports[key].streak = 1
+            process.ownHealthReports[key].ageMilliseconds = 0
         }
-        process.areOpinionsStale = true
+        process.areHealthReportsStale = true
     }
 
     private func changeLoad(_ index: Int) {
@@ -137,22 +137,22 @@ extension ClusterSimulation {
     private func settle(_ claim: ConvergenceTrigger, within bound: Duration) {
         let start = now
         // A node with degraded local health is slower to suspect others.
-        let isSomeoneSick = members.contains { $0.isSick }
+        let isSomeoneSick = members.contains { $0.isDegraded }
         let end = now + bound.wholeMicroseconds + (isSomeoneSick ? 3_000_000 : 0)
         // Freeze the loads so that all views can converge.
         isLoadMoving = false
         defer { isLoadMoving = true }
-        while judge.violation == nil {
+        while checker.violation == nil {
             let agreement = ConvergenceCheck(self)
             guard let difference = agreement.firstDifference else {
-                figures.record(claim, now - start)
+                statistics.record(claim, now - start)
                 log { "all agree" }
-                return judge.settled(self)
+                return checker.settled(self)
             }
             guard now < end else {
-                return judge.object("\(claim): no agreement within \(bound): \(difference)")
+                return checker.fail("\(claim): no agreement within \(bound): \(difference)")
             }
-            pass(min(lookInterval, end - now))
+            pass(min(convergenceCheckInterval, end - now))
         }
     }
 }

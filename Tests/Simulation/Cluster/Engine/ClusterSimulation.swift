@@ -13,13 +13,13 @@ final class ClusterSimulation {
     static let lingering: Int64 = 500_000
 
     let scenario: ClusterScenario
-    let judge: InvariantChecker
+    let checker: InvariantChecker
     var hosts: [SimulatedHost] = []
     var network = VirtualNetwork()
     var random: SeededGenerator
     var queue = SimulationEventQueue()
     var now: Int64 = 0
-    var figures = SimulationStatistics()
+    var statistics = SimulationStatistics()
     var trace: ClusterTrace?
     /// The simulated health-checked backends, if the scenario has any.
     var backends: SimulatedBackends?
@@ -27,7 +27,7 @@ final class ClusterSimulation {
     var isLoadMoving = true
     /// Numbers of the keys of a sealed cluster, the one that seals first.
     var keyNumbers: [UInt8] = [1]
-    var places: [PeerAddress: Int] = [:]
+    var hostIndices: [PeerAddress: Int] = [:]
     var attack: SimulatedAttacker
     /// The last value used for an override or metadata change, which keeps each one unique.
     var lastValue: UInt32 = 0
@@ -39,42 +39,42 @@ final class ClusterSimulation {
         self.scenario = scenario
         random = SeededGenerator(seed: scenario.seed)
         attack = SimulatedAttacker(seed: scenario.seed)
-        judge = InvariantChecker(settings: scenario.settings)
+        checker = InvariantChecker(settings: scenario.settings)
         network.quality = scenario.quality
         backends = scenario.health.map { SimulatedBackends($0, hostCount: scenario.hostCount) }
         if isTraced { trace = ClusterTrace() }
         for index in 0..<scenario.hostCount {
             let host = SimulatedHost(index: index, name: scenario.name(ofHost: index))
             hosts.append(host)
-            places[host.address] = index
+            hostIndices[host.address] = index
         }
     }
 
     /// Runs the scenario to its end or to the first violation.
     func run() -> ClusterOutcome {
-        for step in scenario.steps where judge.violation == nil {
+        for step in scenario.steps where checker.violation == nil {
             log { "-- \(step)" }
             perform(step)
         }
-        if judge.violation == nil { judge.inspect(self) }
-        judge.finish(&figures)
-        figures.deadBackends = backends?.deaths ?? []
-        figures.virtualMicroseconds = now
-        return ClusterOutcome(scenario: scenario, violation: judge.violation, figures: figures, trace: trace)
+        if checker.violation == nil { checker.inspect(self) }
+        checker.finish(&statistics)
+        statistics.deadBackends = backends?.deaths ?? []
+        statistics.virtualMicroseconds = now
+        return ClusterOutcome(scenario: scenario, violation: checker.violation, statistics: statistics, trace: trace)
     }
 
     /// Advances the virtual clock by `duration` microseconds.
     func pass(_ duration: Int64) {
         let end = now + duration
-        while judge.violation == nil, let next = queue.next, next <= end, let happening = queue.take() {
+        while checker.violation == nil, let next = queue.next, next <= end, let event = queue.take() {
             now = max(now, next)
-            judge.now = now
-            figures.happenings += 1
-            perform(happening)
-            if figures.happenings & 255 == 0 { judge.inspect(self) }
+            checker.now = now
+            statistics.events += 1
+            perform(event)
+            if statistics.events & 255 == 0 { checker.inspect(self) }
         }
         now = end
-        judge.now = now
+        checker.now = now
     }
 
     /// Writes a line of the trace, when there is one.
@@ -84,28 +84,28 @@ final class ClusterSimulation {
 
     // MARK: Events
 
-    private func perform(_ happening: SimulationEvent) {
-        switch happening {
+    private func perform(_ event: SimulationEvent) {
+        switch event {
         case .wake(let process, let number):
-            guard number == process.wakeNumber, isAwake(process, happening) else { return }
+            guard number == process.wakeNumber, isAwake(process, event) else { return }
             step(process, .timer)
         case .tick(let process):
-            guard isAwake(process, happening), process.life == .running else { return }
+            guard isAwake(process, event), process.lifecycle == .running else { return }
             tick(process)
         case .backends(let process):
-            guard isAwake(process, happening) else { return }
+            guard isAwake(process, event) else { return }
             useBackends(process)
-        case .datagram(let datagram, let host): receive(datagram, happening, at: hosts[host])
-        case .request(let request, let host): receive(request, happening, at: hosts[host])
-        case .answer(let answer):
-            guard isAwake(answer.requester, happening), let mark = answer.requester.requests[answer.id] else { return }
-            answer.requester.requests[answer.id] = nil
-            takeAnswer(answer, mark: mark)
+        case .datagram(let datagram, let host): receive(datagram, event, at: hosts[host])
+        case .request(let request, let host): receive(request, event, at: hosts[host])
+        case .response(let response):
+            guard isAwake(response.requester, event), let mark = response.requester.requests[response.id] else { return }
+            response.requester.requests[response.id] = nil
+            takeResponse(response, mark: mark)
         case .requestFailed(let process, let id):
-            guard isAwake(process, happening), process.requests.removeValue(forKey: id) != nil else { return }
-            step(process, .exchangeEnded(id: id, answer: nil, sender: nil))
+            guard isAwake(process, event), process.requests.removeValue(forKey: id) != nil else { return }
+            step(process, .exchangeEnded(id: id, response: nil, sender: nil))
         case .sendFailed(let process, let address):
-            guard isAwake(process, happening) else { return }
+            guard isAwake(process, event) else { return }
             process.isSendFailureDue = false
             step(process, .sendFailed(to: address))
         case .resume(let index, let stop): resume(hosts[index], stop: stop)
@@ -115,18 +115,18 @@ final class ClusterSimulation {
     }
 
     /// Whether a process can process an event now; events for a stopped host wait.
-    private func isAwake(_ process: SimulatedProcess, _ happening: SimulationEvent) -> Bool {
-        guard process.life != .ended else { return false }
+    private func isAwake(_ process: SimulatedProcess, _ event: SimulationEvent) -> Bool {
+        guard process.lifecycle != .ended else { return false }
         let host = hosts[process.host]
         guard host.stop == nil else {
-            hold(happening, at: host)
+            hold(event, at: host)
             return false
         }
         return true
     }
 
-    private func hold(_ happening: SimulationEvent, at host: SimulatedHost) {
-        if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(happening) }
+    private func hold(_ event: SimulationEvent, at host: SimulatedHost) {
+        if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(event) }
     }
 
     private func receive(_ datagram: Datagram, _ happening: SimulationEvent, at host: SimulatedHost) {
@@ -151,7 +151,7 @@ final class ClusterSimulation {
             guard isKnown, room > 0 else { return }
             let payload = PaddingPayload.bytes(size: min(room, process.machine.settings.payloadMax))
             step(process, .packet(payload: payload, sender: sender, source: datagram.source))
-        case .dropped: figures.dropped += 1
+        case .dropped: statistics.dropped += 1
         }
     }
 
@@ -164,11 +164,11 @@ final class ClusterSimulation {
         heard sender: MemberIdentity? = nil,
         junk: Datagram? = nil
     ) {
-        judge.begin(process, heard: sender, junk: junk)
-        figures.steps += 1
+        checker.begin(process, heard: sender, junk: junk)
+        statistics.steps += 1
         let effects = process.machine.step(now: moment(of: hosts[process.host]), event: event)
         perform(effects, of: process)
-        beginAnewIfOutlived(process)
+        restartIfEpochIsStale(process)
     }
 
     /// The time as a host sees it.
@@ -182,13 +182,13 @@ final class ClusterSimulation {
     private func tick(_ process: SimulatedProcess) {
         process.ticks += 1
         if isLoadMoving { process.moveLoad(using: &random) }
-        let isDue = process.areOpinionsStale || process.ticks.isMultiple(of: scenario.ticksPerSecond)
+        let isDue = process.areHealthReportsStale || process.ticks.isMultiple(of: scenario.ticksPerSecond)
         if isDue {
-            process.areOpinionsStale = false
-            if let health = process.health { process.ownOpinions = health.opinions(now: .microseconds(now)) }
-            step(process, .opinions(process.ownOpinions))
+            process.areHealthReportsStale = false
+            if let health = process.health { process.ownHealthReports = health.healthReports(now: .microseconds(now)) }
+            step(process, .healthReports(process.ownHealthReports))
         }
-        guard process.life == .running else { return }
+        guard process.lifecycle == .running else { return }
         step(process, .load(process.report))
         if let interval = scenario.interval { queue.add(.tick(process), at: now + interval) }
     }

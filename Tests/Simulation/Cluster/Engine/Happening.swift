@@ -13,7 +13,7 @@ enum SimulationEvent {
     /// A request over TCP comes to a host.
     case request(SimulatedTCPRequest, host: Int)
     /// The response to a request over TCP comes back.
-    case answer(SimulatedTCPResponse)
+    case response(SimulatedTCPResponse)
     /// A request over TCP had no response in time, or was refused.
     case requestFailed(SimulatedProcess, id: UInt64)
     /// The kernel refused to send a packet.

@@ -12,7 +12,7 @@ final class SimulatedHost {
     /// The current process, which may be lingering after leaving.
     var process: SimulatedProcess?
     /// The overrides on its disk.
-    var kept: [BackendOverride] = []
+    var savedOverrides: [BackendOverride] = []
     /// By how many milliseconds its wall clock is ahead of the true time.
     var clockOffset: Int64 = 0
     /// The ID of the current pause, or nil while running.
@@ -23,7 +23,7 @@ final class SimulatedHost {
     /// Whether the kernel refuses to send.
     var doSendsFail = false
     /// The number of processes that were started here.
-    var lives = 0
+    var processCount = 0
 
     init(index: Int, name: String) {
         self.index = index
@@ -40,7 +40,7 @@ final class SimulatedHost {
 
     /// The process, if it is participating in the cluster.
     var running: SimulatedProcess? {
-        guard let process, process.life == .running else { return nil }
+        guard let process, process.lifecycle == .running else { return nil }
         return process
     }
 }
@@ -67,7 +67,7 @@ final class SimulatedProcess {
     let begunAt: Int64
     var machine: GossipMachine
     var seals: SimulatedSealing?
-    var life = Lifecycle.running
+    var lifecycle = Lifecycle.running
     var wakeNumber = 0
     /// The pending TCP requests by ID.
     var requests: [UInt64: SealedMessageID?] = [:]
@@ -75,19 +75,19 @@ final class SimulatedProcess {
     var view: ClusterView?
     var isJoined = false
     /// The other node that has its name, if there is one.
-    var holder: MemberIdentity?
+    var nameHolder: MemberIdentity?
     /// A later epoch of this name known to the cluster, which forces a restart.
-    var outlivedBy: MemberIdentity?
+    var supersededBy: MemberIdentity?
     var loads: [MemberIdentity: ReceivedLoad] = [:]
-    var opinions: [MemberIdentity: [BackendKey: HealthReport]] = [:]
+    var healthReports: [MemberIdentity: [BackendKey: HealthReport]] = [:]
 
     /// The backend health state; nil when the scenario has none.
     var health: SimulatedHealth?
-    var facts: MemberMetadata
+    var metadata: MemberMetadata
     var report = LoadReport()
-    var ownOpinions: [HealthReport] = []
+    var ownHealthReports: [HealthReport] = []
     /// Whether the health reports must be resampled on the next tick.
-    var areOpinionsStale = true
+    var areHealthReportsStale = true
     var ticks = 0
     /// Whether a send failure event is already queued.
     var isSendFailureDue = false
@@ -97,18 +97,18 @@ final class SimulatedProcess {
     var goneSinceView: Set<MemberIdentity> = []
     var ratchets: [MemberIdentity: UInt32] = [:]
     var incarnations: [MemberIdentity: UInt64] = [:]
-    var keptDecisions: [BackendOverride.Subject: BackendOverride] = [:]
+    var savedOverrides: [BackendOverride.Subject: BackendOverride] = [:]
 
-    init(host: Int, identity: MemberIdentity, facts: MemberMetadata, machine: GossipMachine, begunAt: Int64) {
+    init(host: Int, identity: MemberIdentity, metadata: MemberMetadata, machine: GossipMachine, begunAt: Int64) {
         self.host = host
         self.identity = identity
-        self.facts = facts
+        self.metadata = metadata
         self.machine = machine
         self.begunAt = begunAt
     }
 
     /// Whether the process is running and holds its name.
-    var isMember: Bool { life == .running && holder == nil }
+    var isMember: Bool { lifecycle == .running && nameHolder == nil }
 }
 
 /// Seals and opens the packets of one process.
@@ -121,8 +121,8 @@ struct SimulatedSealing {
     init(own: MemberIdentity, ring: KeyRing, settings: GossipSettings) {
         let security = ClusterSecurity.sealed(ring)
         let size = settings.transferMax
-        sealer = PacketSealer(own: own, cluster: Self.cluster, security: security, transferMax: size)
-        opener = PacketOpener(own: own, cluster: Self.cluster, security: security, transferMax: size)
+        sealer = PacketSealer(local: own, cluster: Self.cluster, security: security, transferMax: size)
+        opener = PacketOpener(local: own, cluster: Self.cluster, security: security, transferMax: size)
     }
 
     /// The test key derived from a number.

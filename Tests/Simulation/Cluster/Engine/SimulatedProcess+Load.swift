@@ -13,7 +13,7 @@ extension SimulatedProcess {
             report.counts.append(.init(key: BackendKey(rawValue: UInt64(key + 2)), inFlight: 0))
         }
         report.rates = [.init(key: PoolKey(rawValue: 7), milliPerSecond: 1_000)]
-        ownOpinions = (0..<scenario.backends).map { key in
+        ownHealthReports = (0..<scenario.backends).map { key in
             HealthReport(
                 key: BackendKey(rawValue: UInt64(key + 2)),
                 isUp: random.below(4) > 0,
@@ -38,7 +38,7 @@ extension SimulatedProcess {
     func loseBackends() {
         let rest = report.counts.count / 2
         report.counts.removeLast(report.counts.count - max(2, rest))
-        ownOpinions.removeAll { opinion in !report.counts.contains { $0.key == opinion.key } }
+        ownHealthReports.removeAll { healthReport in !report.counts.contains { $0.key == healthReport.key } }
         report.inFlight = report.counts.dropFirst().reduce(0) { $0 &+ $1.inFlight }
     }
 }

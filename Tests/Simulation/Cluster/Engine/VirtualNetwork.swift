@@ -42,7 +42,7 @@ struct VirtualNetwork {
         /// Refused, or broken before the request was whole.
         case refused(after: Int64)
         /// The request is delivered, and so is the response unless its delay is nil.
-        case through(request: Int64, answer: Int64?)
+        case delivered(request: Int64, response: Int64?)
     }
 
     var quality = NetworkQuality()
@@ -71,18 +71,18 @@ struct VirtualNetwork {
         return arrivals
     }
 
-    func streamFate(from source: Int, to target: Int, using random: inout SeededGenerator) -> ConnectionOutcome {
+    func connectionOutcome(from source: Int, to target: Int, using random: inout SeededGenerator) -> ConnectionOutcome {
         guard isStreamOpen(source, target) else { return .blocked }
         // Connecting takes a round trip before the request begins.
         let request = pick(quality.delay, using: &random) * 3
-        let answer = pick(quality.delay, using: &random)
+        let response = pick(quality.delay, using: &random)
         guard quality.streamFailures > 0, random.fraction() < quality.streamFailures else {
-            return .through(request: request, answer: answer)
+            return .delivered(request: request, response: response)
         }
         switch random.below(4) {
         case 0: return .refused(after: request)
-        case 1: return .through(request: request, answer: nil)
-        case 2: return .through(request: request + 900_000, answer: answer + 500_000)
+        case 1: return .delivered(request: request, response: nil)
+        case 2: return .delivered(request: request + 900_000, response: response + 500_000)
         default: return .blocked
         }
     }

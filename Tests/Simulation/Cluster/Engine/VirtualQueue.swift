@@ -5,13 +5,13 @@ struct SimulationEventQueue {
     private struct Entry {
         var at: Int64
         var number: Int
-        var place: Int
+        var slot: Int
 
         func isBefore(_ other: Entry) -> Bool { at == other.at ? number < other.number : at < other.at }
     }
 
     private var heap: [Entry] = []
-    private var happenings: [SimulationEvent?] = []
+    private var events: [SimulationEvent?] = []
     private var free: [Int] = []
     private var added = 0
 
@@ -19,17 +19,17 @@ struct SimulationEventQueue {
     var next: Int64? { heap.first?.at }
     var count: Int { heap.count }
 
-    mutating func add(_ happening: SimulationEvent, at time: Int64) {
+    mutating func add(_ event: SimulationEvent, at time: Int64) {
         added += 1
-        let place: Int
+        let slot: Int
         if let reused = free.popLast() {
-            place = reused
-            happenings[place] = happening
+            slot = reused
+            events[slot] = event
         } else {
-            place = happenings.count
-            happenings.append(happening)
+            slot = events.count
+            events.append(event)
         }
-        let entry = Entry(at: time, number: added, place: place)
+        let entry = Entry(at: time, number: added, slot: slot)
         heap.append(entry)
         var hole = heap.count - 1
         while hole > 0 {
@@ -44,7 +44,7 @@ struct SimulationEventQueue {
     /// Removes and returns the earliest event.
     mutating func take() -> SimulationEvent? {
         guard let last = heap.popLast() else { return nil }
-        guard let first = heap.first else { return release(last.place) }
+        guard let first = heap.first else { return release(last.slot) }
         let count = heap.count
         var hole = 0
         while true {
@@ -56,12 +56,12 @@ struct SimulationEventQueue {
             hole = child
         }
         heap[hole] = last
-        return release(first.place)
+        return release(first.slot)
     }
 
-    private mutating func release(_ place: Int) -> SimulationEvent? {
-        defer { happenings[place] = nil }
-        free.append(place)
-        return happenings[place]
+    private mutating func release(_ slot: Int) -> SimulationEvent? {
+        defer { events[slot] = nil }
+        free.append(slot)
+        return events[slot]
     }
 }

@@ -4,12 +4,12 @@
 struct ConvergenceCheck {
     private let simulation: ClusterSimulation
     private let members: [SimulatedProcess]
-    private let living: [MemberIdentity]
+    private let live: [MemberIdentity]
 
     init(_ simulation: ClusterSimulation) {
         self.simulation = simulation
         members = simulation.members
-        living = members.map(\.identity).sorted()
+        live = members.map(\.identity).sorted()
     }
 
     /// The first difference; nil when there is none.
@@ -17,8 +17,8 @@ struct ConvergenceCheck {
         for process in members {
             if let difference = differenceOfMembers(process) { return difference }
         }
-        if simulation.judge.isHostile { return nil }
-        if let difference = differenceOfDecisions { return difference }
+        if simulation.checker.isHostile { return nil }
+        if let difference = differenceOfOverrides { return difference }
         guard simulation.scenario.interval != nil else { return nil }
         let truth = members.map { Self.nonZero($0.report.counts.map { ($0.key, $0.inFlight) }) }
         for process in members {
@@ -30,37 +30,37 @@ struct ConvergenceCheck {
     private func differenceOfMembers(_ process: SimulatedProcess) -> String? {
         if simulation.hosts[process.host].stop != nil { return "\(process.identity) is paused" }
         guard let view = process.view else { return "\(process.identity) sees nobody" }
-        let seen = view.members.filter(\.isLiving)
-        if simulation.judge.isHostile {
-            let missing = living.first { identity in !seen.contains { $0.identity == identity } }
+        let seen = view.members.filter(\.isLive)
+        if simulation.checker.isHostile {
+            let missing = live.first { identity in !seen.contains { $0.identity == identity } }
             return missing.map { "\(process.identity) does not see \($0)" }
         }
         guard process.isJoined else { return "\(process.identity) has not joined" }
-        guard seen.count == living.count else {
-            return "\(process.identity) sees \(view.summary) and not \(living.map(\.name))"
+        guard seen.count == live.count else {
+            return "\(process.identity) sees \(view.summary) and not \(live.map(\.name))"
         }
-        for (member, identity) in zip(seen, living) {
+        for (member, identity) in zip(seen, live) {
             if member.identity != identity { return "\(process.identity) sees \(member.identity) for \(identity)" }
-            guard let subject = simulation.judge.lives[identity]?.process else { continue }
-            if member.facts != subject.facts || member.address != simulation.hosts[subject.host].address {
+            guard let subject = simulation.checker.lives[identity]?.process else { continue }
+            if member.metadata != subject.metadata || member.address != simulation.hosts[subject.host].address {
                 return "\(process.identity) has stale metadata for \(identity)"
             }
         }
         return nil
     }
 
-    private var differenceOfDecisions: String? {
-        guard let first = members.first, let expected = first.view?.decisions else { return nil }
-        for process in members where process.view?.decisions != expected {
+    private var differenceOfOverrides: String? {
+        guard let first = members.first, let expected = first.view?.overrides else { return nil }
+        for process in members where process.view?.overrides != expected {
             return "\(first.identity) has \(expected.count) overrides, and \(process.identity) differs"
         }
         for process in members where process.machine.digest != first.machine.digest {
             return "digests of \(first.identity) and \(process.identity) differ: "
                 + "\(first.machine.table.summary) and \(process.machine.table.summary)"
         }
-        for (subject, decision) in simulation.judge.established {
-            guard let held = first.machine.decisions[subject], held == decision || held.wins(over: decision) else {
-                return "\(decision) was lost"
+        for (subject, backendOverride) in simulation.checker.established {
+            guard let held = first.machine.overrides[subject], held == backendOverride || held.wins(over: backendOverride) else {
+                return "\(backendOverride) was lost"
             }
         }
         return nil
@@ -74,12 +74,12 @@ struct ConvergenceCheck {
             if heardCounts != counts || heard?.inFlight != subject.report.inFlight {
                 return "\(process.identity) counts \(heardCounts) of \(subject.identity) and not \(counts)"
             }
-            let opinions = process.opinions[subject.identity] ?? [:]
-            for opinion in subject.ownOpinions where opinions[opinion.key]?.isUp != opinion.isUp {
+            let healthReports = process.healthReports[subject.identity] ?? [:]
+            for healthReport in subject.ownHealthReports where healthReports[healthReport.key]?.isUp != healthReport.isUp {
                 return "\(process.identity) has a stale health report from \(subject.identity)"
             }
         }
-        let extra = Set(process.loads.keys).union(process.opinions.keys).subtracting(living)
+        let extra = Set(process.loads.keys).union(process.healthReports.keys).subtracting(live)
         return extra.first.map { "\(process.identity) still has reports from departed \($0)" }
     }
 
@@ -94,7 +94,7 @@ extension ClusterView {
     /// The members in one line.
     var summary: String {
         members.map { "\($0.identity.name):\($0.state.name)" }.joined(separator: " ")
-            + " decisions:\(decisions.count)"
+            + " decisions:\(overrides.count)"
     }
 }
 

@@ -5,7 +5,7 @@ struct SimulationStatistics: Equatable {
     /// The peak resource usage of any one machine.
     struct PeakUsage: Equatable {
         var members = 0
-        var news = 0
+        var updates = 0
         var overrides = 0
         /// Pending probes, suspicions, verifications, requests and rebroadcasts.
         var waiting = 0
@@ -13,7 +13,7 @@ struct SimulationStatistics: Equatable {
 
         mutating func merge(_ other: PeakUsage) {
             members = max(members, other.members)
-            news = max(news, other.news)
+            updates = max(updates, other.updates)
             overrides = max(overrides, other.overrides)
             waiting = max(waiting, other.waiting)
             relayedBytes = max(relayedBytes, other.relayedBytes)
@@ -22,7 +22,7 @@ struct SimulationStatistics: Equatable {
 
     var runs = 0
     var virtualMicroseconds: Int64 = 0
-    var happenings = 0
+    var events = 0
     var steps = 0
     var packets = 0
     var bytes = 0
@@ -40,8 +40,8 @@ struct SimulationStatistics: Equatable {
     /// The time from a crash until all nodes have declared the member dead, in microseconds.
     var crashes: [Int64] = []
     /// The time for an override to reach each member, and to reach all.
-    var decisionsAtEach: [Int64] = []
-    var decisionsAtAll: [Int64] = []
+    var overridesAtEach: [Int64] = []
+    var overridesAtAll: [Int64] = []
     /// The time from a backend's death until a node stops using it.
     var deadBackends: [Int64] = []
     /// The convergence times by triggering event.
@@ -63,7 +63,7 @@ struct SimulationStatistics: Equatable {
     mutating func merge(_ other: SimulationStatistics) {
         runs += max(1, other.runs)
         virtualMicroseconds += other.virtualMicroseconds
-        happenings += other.happenings
+        events += other.events
         steps += other.steps
         packets += other.packets
         bytes += other.bytes
@@ -78,8 +78,8 @@ struct SimulationStatistics: Equatable {
         returns += other.returns
         limits.merge(other.limits)
         crashes += other.crashes
-        decisionsAtEach += other.decisionsAtEach
-        decisionsAtAll += other.decisionsAtAll
+        overridesAtEach += other.overridesAtEach
+        overridesAtAll += other.overridesAtAll
         deadBackends += other.deadBackends
         settled.merge(other.settled) { $0 + $1 }
     }
@@ -105,10 +105,10 @@ struct SimulationStatistics: Equatable {
         return
             "\(runs) runs, \(virtualMicroseconds / 1_000_000) virtual seconds, \(steps) steps, \(packets) packets of "
             + "\(bytes / max(1, packets)) bytes (max \(packetMax)), \(streams) requests over TCP (max \(frameMax) bytes); "
-            + "p50/p99/max: override at all \(Self.spread(decisionsAtAll)), at each \(Self.spread(decisionsAtEach)), "
+            + "p50/p99/max: override at all \(Self.spread(overridesAtAll)), at each \(Self.spread(overridesAtEach)), "
             + "crash known \(Self.spread(crashes)); agreed after: \(claims.joined(separator: ", ")); "
             + "\(falseSuspicions) false suspicions, \(refutations) refutations, \(junk) junk packets; most held: "
-            + "\(limits.members) members, \(limits.news) news, \(limits.overrides) decisions, "
+            + "\(limits.members) members, \(limits.updates) news, \(limits.overrides) decisions, "
             + "\(limits.waiting) waiting, \(limits.relayedBytes) bytes to hand on"
     }
 }
@@ -122,7 +122,7 @@ enum ConvergenceTrigger: String, Sendable {
 struct ClusterOutcome {
     let scenario: ClusterScenario
     let violation: String?
-    let figures: SimulationStatistics
+    let statistics: SimulationStatistics
     let trace: ClusterTrace?
 }
 

@@ -10,45 +10,45 @@ extension SimulatedProcess {
 
 extension InvariantChecker {
     /// The maximum time after a member's exit at which its packets can still arrive, in microseconds.
-    private static let echoMax: Int64 = 70_000_000
+    private static let packetLifetimeMax: Int64 = 70_000_000
 
     /// A process publishes a view.
     func publish(_ view: ClusterView, by process: SimulatedProcess, of simulation: ClusterSimulation) {
         if !isHostile {
-            for member in view.members where member.identity.name != process.identity.name { judge(member, process) }
+            for member in view.members where member.identity.name != process.identity.name { check(member, process) }
         }
         process.goneSinceView.removeAll(keepingCapacity: true)
     }
 
-    private func judge(_ member: ClusterView.Member, _ process: SimulatedProcess) {
+    private func check(_ member: ClusterView.Member, _ process: SimulatedProcess) {
         let identity = member.identity
         let belief = process.beliefs[identity.name]
         if let belief, belief.epoch == identity.epoch, belief.state == member.state { return }
         process.beliefs[identity.name] = .init(epoch: identity.epoch, state: member.state)
         let life = lives[identity]
-        if life == nil { object("\(process.identity) sees \(identity), which never existed") }
+        if life == nil { fail("\(process.identity) sees \(identity), which never existed") }
         guard let belief else { return }
         if identity.epoch < belief.epoch {
-            return object("\(process.identity) goes back from epoch \(belief.epoch) to \(identity)")
+            return fail("\(process.identity) goes back from epoch \(belief.epoch) to \(identity)")
         }
-        let wasLiving = belief.state.isLiving
+        let wasLive = belief.state.isLive
         let before = MemberIdentity(name: identity.name, epoch: belief.epoch)
-        if wasLiving, identity.epoch > belief.epoch || !member.isLiving, !process.goneSinceView.contains(before) {
-            object("\(process.identity) drops \(before) without reporting it")
+        if wasLive, identity.epoch > belief.epoch || !member.isLive, !process.goneSinceView.contains(before) {
+            fail("\(process.identity) drops \(before) without reporting it")
         }
-        if member.isLiving, !wasLiving { judgeReturn(of: identity, to: process, before: belief, life) }
+        if member.isLive, !wasLive { checkReturn(of: identity, to: process, before: belief, life) }
         guard let life, life.endedAt == nil, !life.hasLeft else { return }
         switch member.state {
         case .alive: break
         case .suspect: measures.falseSuspicions += 1
         case .dead:
-            if disturbance == nil { object("\(process.identity) declares live \(identity) dead") }
-        case .left: object("\(process.identity) marks live \(identity) as left")
+            if disturbance == nil { fail("\(process.identity) declares live \(identity) dead") }
+        case .left: fail("\(process.identity) marks live \(identity) as left")
         }
     }
 
     /// A member declared dead may be revived only by its own packet.
-    private func judgeReturn(
+    private func checkReturn(
         of identity: MemberIdentity,
         to process: SimulatedProcess,
         before belief: SimulatedProcess.Belief,
@@ -56,36 +56,36 @@ extension InvariantChecker {
     ) {
         let isSame = identity.epoch == belief.epoch
         if isSame, belief.state == .left {
-            return object("\(identity) has left, and comes back at \(process.identity)")
+            return fail("\(identity) has left, and comes back at \(process.identity)")
         }
         if heard != identity {
-            return object("\(identity) comes back at \(process.identity) through \(heard?.name ?? "nobody")")
+            return fail("\(identity) comes back at \(process.identity) through \(heard?.name ?? "nobody")")
         }
-        if let endedAt = life?.endedAt, now - endedAt > Self.echoMax {
-            object("\(identity) comes back at \(process.identity) long after its end")
+        if let endedAt = life?.endedAt, now - endedAt > Self.packetLifetimeMax {
+            fail("\(identity) comes back at \(process.identity) long after its end")
         }
     }
 
     // MARK: Peer reports
 
     func hear(loadOf member: MemberIdentity, _ report: LoadReport, by process: SimulatedProcess) {
-        told.append(member)
+        reporters.append(member)
         guard !isHostile else { return }
         for count in report.counts where count.key == SimulatedProcess.ratchet {
             let last = process.ratchets[member] ?? 0
             if count.inFlight < last {
-                object("\(process.identity) goes back from \(last) to \(count.inFlight) of \(member)")
+                fail("\(process.identity) goes back from \(last) to \(count.inFlight) of \(member)")
             }
             let most = lives[member]?.process.report.counts[0].inFlight ?? 0
             if count.inFlight > most {
-                object("\(process.identity) hears \(count.inFlight) of \(member), who counts \(most)")
+                fail("\(process.identity) hears \(count.inFlight) of \(member), who counts \(most)")
             }
             process.ratchets[member] = count.inFlight
         }
     }
 
-    func hear(opinionsOf member: MemberIdentity, by process: SimulatedProcess) {
-        told.append(member)
+    func hear(healthReportsOf member: MemberIdentity, by process: SimulatedProcess) {
+        reporters.append(member)
     }
 
     func hear(goneOf member: MemberIdentity, by process: SimulatedProcess) {

@@ -40,13 +40,13 @@ final class InvariantChecker {
     // State of the step being checked.
     var heard: MemberIdentity?
     var junk: Datagram?
-    var told: [MemberIdentity] = []
+    var reporters: [MemberIdentity] = []
     var bytesFromAttacker = 0
     var bytesToAttacker = 0
 
     // Updates that are propagating.
     var crashes: [MemberIdentity: Propagation] = [:]
-    var decisions: [BackendOverride: Propagation] = [:]
+    var overrides: [BackendOverride: Propagation] = [:]
     /// The overrides at the last convergence, none of which may be lost.
     var established: [BackendOverride.Subject: BackendOverride] = [:]
     var measures = Measurements()
@@ -54,8 +54,8 @@ final class InvariantChecker {
     /// Measurements taken while there was no disturbance.
     struct Measurements {
         var crashes: [Int64] = []
-        var decisionsAtEach: [Int64] = []
-        var decisionsAtAll: [Int64] = []
+        var overridesAtEach: [Int64] = []
+        var overridesAtAll: [Int64] = []
         var limits = SimulationStatistics.PeakUsage()
         var falseSuspicions = 0
     }
@@ -65,7 +65,7 @@ final class InvariantChecker {
     }
 
     /// Reports a failure.
-    func object(_ text: @autoclosure () -> String) {
+    func fail(_ text: @autoclosure () -> String) {
         if violation == nil { violation = text() }
     }
 
@@ -73,7 +73,7 @@ final class InvariantChecker {
     func disturb(_ reason: String) {
         disturbance = disturbance ?? reason
         crashes = [:]
-        decisions = [:]
+        overrides = [:]
     }
 
     /// Records a host pause.
@@ -85,7 +85,7 @@ final class InvariantChecker {
         if length > Self.stopMax || !stopsUntil.isEmpty { disturb("a stop of \(duration)") }
         stopsUntil.append(now + length + 1_000_000)
         // A stopped host receives nothing.
-        decisions = [:]
+        overrides = [:]
         crashes = [:]
     }
 
@@ -93,7 +93,7 @@ final class InvariantChecker {
     func settled(_ simulation: ClusterSimulation) {
         disturbance = nil
         for process in simulation.members {
-            for decision in process.machine.decisions.all { established[decision.subject] = decision }
+            for backendOverride in process.machine.overrides.all { established[backendOverride.subject] = backendOverride }
             break
         }
     }
@@ -101,7 +101,7 @@ final class InvariantChecker {
     // MARK: Process lifecycle
 
     func begin(_ process: SimulatedProcess) {
-        if lives[process.identity] != nil { object("\(process.identity) begins twice") }
+        if lives[process.identity] != nil { fail("\(process.identity) begins twice") }
         lives[process.identity] = ProcessRecord(process: process)
     }
 
@@ -114,10 +114,10 @@ final class InvariantChecker {
         lives[process.identity]?.endedAt = now
         forget(process.identity)
         guard lives[process.identity]?.hasLeft == false, disturbance == nil, !isHostile,
-            !simulation.members.contains(where: \.isSick)
+            !simulation.members.contains(where: \.isDegraded)
         else { return }
         let waiting = simulation.members.filter { member in
-            member.view?.living.contains { $0.identity == process.identity } ?? false
+            member.view?.live.contains { $0.identity == process.identity } ?? false
         }
         guard !waiting.isEmpty else { return }
         let identities = Set(waiting.map(\.identity))
@@ -126,8 +126,8 @@ final class InvariantChecker {
 
     /// Stops tracking propagation to and from a process.
     private func forget(_ identity: MemberIdentity) {
-        decisions = decisions.filter { $0.value.source != identity }
-        for decision in Array(decisions.keys) { hear(decision, by: identity, isMeasured: false) }
+        overrides = overrides.filter { $0.value.source != identity }
+        for backendOverride in Array(overrides.keys) { hear(backendOverride, by: identity, isMeasured: false) }
         for crash in Array(crashes.keys) { hear(crashOf: crash, by: identity) }
     }
 
@@ -142,47 +142,47 @@ final class InvariantChecker {
 
     /// A step of a process has ended, and its effects are done.
     func end(_ process: SimulatedProcess) {
-        if !decisions.isEmpty { hearDecisions(process) }
-        guard !told.isEmpty else { return }
-        for member in told where process.loads[member] != nil || process.opinions[member] != nil {
-            if !process.isLiving(member) { object("\(process.identity) has reports from departed \(member)") }
+        if !overrides.isEmpty { hearOverrides(process) }
+        guard !reporters.isEmpty else { return }
+        for member in reporters where process.loads[member] != nil || process.healthReports[member] != nil {
+            if !process.isLive(member) { fail("\(process.identity) has reports from departed \(member)") }
         }
-        told.removeAll(keepingCapacity: true)
+        reporters.removeAll(keepingCapacity: true)
     }
 
     /// A packet is sent.
     func send(_ payload: [UInt8], sealed: Int, to address: PeerAddress, by process: SimulatedProcess) {
         if payload.count > settings.payloadMax || sealed > PacketSealer.packetMax {
-            object("\(process.identity) sends \(payload.count) bytes, \(sealed) with the seal")
+            fail("\(process.identity) sends \(payload.count) bytes, \(sealed) with the seal")
         }
         guard address == SimulatedAttacker.address else { return }
         bytesToAttacker += payload.count
         if bytesToAttacker > bytesFromAttacker {
-            object("\(bytesToAttacker) bytes to an attacker who sent \(bytesFromAttacker)")
+            fail("\(bytesToAttacker) bytes to an attacker who sent \(bytesFromAttacker)")
         }
     }
 
     /// Adds the measurements to the run's statistics.
-    func finish(_ figures: inout SimulationStatistics) {
-        figures.crashes += measures.crashes
-        figures.decisionsAtEach += measures.decisionsAtEach
-        figures.decisionsAtAll += measures.decisionsAtAll
-        figures.limits.merge(measures.limits)
-        figures.falseSuspicions += measures.falseSuspicions
+    func finish(_ statistics: inout SimulationStatistics) {
+        statistics.crashes += measures.crashes
+        statistics.overridesAtEach += measures.overridesAtEach
+        statistics.overridesAtAll += measures.overridesAtAll
+        statistics.limits.merge(measures.limits)
+        statistics.falseSuspicions += measures.falseSuspicions
     }
 }
 
 extension SimulatedProcess {
     /// Whether this process's machine considers a member live.
-    func isLiving(_ member: MemberIdentity) -> Bool {
+    func isLive(_ member: MemberIdentity) -> Bool {
         guard let slot = machine.table.slot(of: member.name) else { return false }
-        return machine.table.entries[slot].isLiving && machine.table.entries[slot].identity == member
+        return machine.table.entries[slot].isLive && machine.table.entries[slot].identity == member
     }
 }
 
 extension SimulatedProcess {
     /// Whether local health is degraded, which delays suspicion of others.
-    var isSick: Bool { machine.localHealth.multiplier > 2 }
+    var isDegraded: Bool { machine.localHealth.multiplier > 2 }
 }
 
 extension ClusterSimulation {

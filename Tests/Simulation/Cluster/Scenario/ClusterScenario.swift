@@ -19,12 +19,12 @@ struct ClusterScenario: Sendable {
     /// The health check settings, or nil for synthetic health reports.
     var health: HealthSettings?
     /// Hosts whose nodes have the name of another host's.
-    var namesakes: [Int: Int] = [:]
+    var duplicateNames: [Int: Int] = [:]
     var steps: [ScenarioStep] = []
 
     var ticksPerSecond: Int { max(1, Int(1_000_000 / (interval ?? 1_000_000))) }
 
-    func name(ofHost index: Int) -> String { "n\(namesakes[index] ?? index)" }
+    func name(ofHost index: Int) -> String { "n\(duplicateNames[index] ?? index)" }
 
     /// The cluster in one line.
     var summary: String {
@@ -51,7 +51,7 @@ enum ScenarioStep: Sendable {
     /// A process is killed.
     case crash(Int)
     /// A process is killed, if one runs, and another one starts.
-    case restart(Int, keepsDecisions: Bool)
+    case restart(Int, keepsOverrides: Bool)
     /// A process leaves the cluster and ends.
     case leave(Int)
     /// A host is paused for a while.
@@ -66,13 +66,13 @@ enum ScenarioStep: Sendable {
     /// A host's wall clock is set to so many milliseconds ahead of the true time.
     case setClock(Int, Int64)
     /// An operator sets or clears the numbered override on a host.
-    case decide(Int, subject: Int, isTakenBack: Bool)
+    case setOverride(Int, subject: Int, isCleared: Bool)
     /// An operator on one host removes another host's member.
     case forget(Int, other: Int)
     /// A process announces new metadata.
-    case facts(Int)
+    case metadata(Int)
     /// A process changes its health reports.
-    case opinions(Int)
+    case healthReports(Int)
     /// A process's load changes.
     case load(Int)
     /// Half of a process's backends are removed.

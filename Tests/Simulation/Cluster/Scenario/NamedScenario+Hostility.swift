@@ -2,7 +2,7 @@
 
 extension NamedScenario {
     /// Scenarios with an attacker.
-    static let hostility = [
+    static let attacks = [
         NamedScenario(name: "noise, damage and replays change nothing in a sealed cluster", seeds: 3) {
             scenario,
             random in
@@ -16,7 +16,7 @@ extension NamedScenario {
             }
             scenario.add(
                 .settle(.attack, within: .seconds(5)),
-                .check("nobody died") { $0.figures.deaths == 0 },
+                .check("nobody died") { $0.statistics.deaths == 0 },
                 .check("nobody invented is a member") { simulation in
                     simulation.members.allSatisfy { $0.machine.table.count == 5 }
                 }
@@ -27,7 +27,7 @@ extension NamedScenario {
             scenario.settings.overridesMax = 200
             scenario.hostCount = 3
             scenario.begin(&random)
-            scenario.add(.junk(.invented, 0))
+            scenario.add(.junk(.forged, 0))
             for _ in 0..<12 {
                 for kind in SimulatedAttacker.Kind.allCases { scenario.add(.junk(kind, 40), .pass(.milliseconds(250))) }
             }

@@ -4,7 +4,7 @@ import Base
 
 extension NamedScenario {
     /// Scenarios with crashes, restarts, pauses and clock jumps.
-    static let lives = [
+    static let lifecycles = [
         NamedScenario(name: "of fifty nodes one crashes", seeds: 1) { scenario, random in
             scenario.hostCount = 50
             scenario.interval = 500_000
@@ -14,7 +14,7 @@ extension NamedScenario {
                 .pass(.seconds(1)),
                 .crash(7),
                 .settle(.crash, within: .seconds(5)),
-                .decide(12, subject: 0, isTakenBack: false),
+                .setOverride(12, subject: 0, isCleared: false),
                 .settle(.change, within: .seconds(2))
             )
         },
@@ -29,7 +29,7 @@ extension NamedScenario {
                 scenario.add(
                     .crash(2),
                     .pass(.milliseconds(Int64(turn * 1_600 + random.below(400)))),
-                    .restart(2, keepsDecisions: turn % 2 == 0),
+                    .restart(2, keepsOverrides: turn % 2 == 0),
                     .settle(.restart, within: .seconds(5))
                 )
             }
@@ -37,18 +37,18 @@ extension NamedScenario {
         NamedScenario(name: "a node restarts with a wall clock that went back") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .decide(2, subject: 0, isTakenBack: false),
+                .setOverride(2, subject: 0, isCleared: false),
                 .settle(.change, within: .seconds(5)),
                 .crash(2),
                 .pass(.milliseconds(Int64(random.below(6_000)))),
                 .setClock(2, -3_600_000),
-                .restart(2, keepsDecisions: true),
+                .restart(2, keepsOverrides: true),
                 .settle(.restart, within: .seconds(5)),
-                .decide(2, subject: 0, isTakenBack: false),
+                .setOverride(2, subject: 0, isCleared: false),
                 .settle(.change, within: .seconds(5)),
                 .check("the later decision holds everywhere") { simulation in
                     simulation.members.allSatisfy {
-                        $0.view?.decisions.first { $0.kind == .override }?.value == simulation.lastValue
+                        $0.view?.overrides.first { $0.kind == .override }?.value == simulation.lastValue
                     }
                 }
             )
@@ -61,7 +61,7 @@ extension NamedScenario {
                 .settle(.stop, within: .seconds(5)),
                 .pass(.seconds(3)),
                 // Five nodes each see four peers come up, and four see the paused node return.
-                .check("nobody flaps") { $0.figures.deaths <= 4 && $0.figures.returns <= 24 }
+                .check("nobody flaps") { $0.statistics.deaths <= 4 && $0.statistics.returns <= 24 }
             )
         },
         NamedScenario(name: "a node that stops for a minute returns with an old view and brings nobody back") {
@@ -83,7 +83,7 @@ extension NamedScenario {
             scenario.add(
                 .pass(.milliseconds(10_300)),
                 .settle(.stop, within: .seconds(5)),
-                .check("nobody died") { $0.figures.deaths == 0 }
+                .check("nobody died") { $0.statistics.deaths == 0 }
             )
         },
         NamedScenario(name: "a starved node does not give others up") { scenario, random in
@@ -94,20 +94,20 @@ extension NamedScenario {
                     .pass(.milliseconds(Int64(1_200 + random.below(200))))
                 )
             }
-            scenario.add(.settle(.stop, within: .seconds(5)), .check("nobody died") { $0.figures.deaths == 0 })
+            scenario.add(.settle(.stop, within: .seconds(5)), .check("nobody died") { $0.statistics.deaths == 0 })
         },
         NamedScenario(name: "all nodes restart one after the other and keep the decisions") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .decide(0, subject: 0, isTakenBack: false),
-                .decide(1, subject: 1, isTakenBack: false),
+                .setOverride(0, subject: 0, isCleared: false),
+                .setOverride(1, subject: 1, isCleared: false),
                 .settle(.change, within: .seconds(5))
             )
             for host in 0..<5 {
                 scenario.add(
                     .leave(host),
                     .pass(.milliseconds(Int64(700 + random.below(1_000)))),
-                    .restart(host, keepsDecisions: host % 2 == 0),
+                    .restart(host, keepsOverrides: host % 2 == 0),
                     .settle(.restart, within: .seconds(5))
                 )
             }
@@ -115,12 +115,12 @@ extension NamedScenario {
         NamedScenario(name: "all nodes stop and start again with the decisions on their disks") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .decide(0, subject: 0, isTakenBack: false),
-                .decide(1, subject: 1, isTakenBack: false),
+                .setOverride(0, subject: 0, isCleared: false),
+                .setOverride(1, subject: 1, isCleared: false),
                 .settle(.change, within: .seconds(5)),
                 .crash(4),
                 .settle(.crash, within: .seconds(5)),
-                .decide(2, subject: 1, isTakenBack: true),
+                .setOverride(2, subject: 1, isCleared: true),
                 .settle(.change, within: .seconds(5))
             )
             for host in 0..<4 { scenario.add(.crash(host)) }
@@ -135,29 +135,29 @@ extension NamedScenario {
                 let host = random.below(5)
                 scenario.add(
                     .setClock(host, Int64(random.below(14_400_000)) - 7_200_000),
-                    .decide(host, subject: 0, isTakenBack: turn % 3 == 2),
+                    .setOverride(host, subject: 0, isCleared: turn % 3 == 2),
                     .settle(.change, within: .seconds(5)),
-                    .decide(random.below(5), subject: 0, isTakenBack: false),
+                    .setOverride(random.below(5), subject: 0, isCleared: false),
                     .settle(.change, within: .seconds(5)),
                     .check("the last decision holds everywhere") { simulation in
                         simulation.members.allSatisfy {
-                            $0.view?.decisions.first { $0.kind == .override }?.value == simulation.lastValue
+                            $0.view?.overrides.first { $0.kind == .override }?.value == simulation.lastValue
                         }
                     }
                 )
             }
         },
         NamedScenario(name: "the younger of two nodes of one name wins, and nothing flaps") { scenario, random in
-            scenario.namesakes = [4: 2]
+            scenario.duplicateNames = [4: 2]
             for host in 0..<4 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
             scenario.add(
                 .settle(.start, within: .seconds(8)),
                 .pass(.seconds(1)),
                 .start(4),
                 .settle(.restart, within: .seconds(5)),
-                .check("the older knows") { $0.process(2)?.holder == $0.process(4)?.identity },
+                .check("the older knows") { $0.process(2)?.nameHolder == $0.process(4)?.identity },
                 .pass(.seconds(10)),
-                .check("the younger still has the name") { $0.process(4)?.holder == nil },
+                .check("the younger still has the name") { $0.process(4)?.nameHolder == nil },
                 .settle(.restart, within: .seconds(1)),
                 .leave(4),
                 .pass(.seconds(3)),
@@ -187,7 +187,7 @@ extension NamedScenario {
             scenario.add(.settle(.start, within: .seconds(8)))
         },
         NamedScenario(name: "a node moves to another address") { scenario, random in
-            scenario.namesakes = [5: 2]
+            scenario.duplicateNames = [5: 2]
             scenario.hostCount = 6
             for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
             scenario.add(
@@ -202,7 +202,7 @@ extension NamedScenario {
             )
         },
         NamedScenario(name: "the dead are forgotten in the end, and stay so") { scenario, random in
-            scenario.settings.deadMemory = .seconds(15)
+            scenario.settings.deadRetention = .seconds(15)
             scenario.begin(&random)
             scenario.add(
                 .crash(3),

@@ -16,7 +16,7 @@ extension NamedScenario {
                 .load(60),
                 .pass(.milliseconds(500)),
                 .settle(.change, within: .seconds(5)),
-                .restart(33, keepsDecisions: false),
+                .restart(33, keepsOverrides: false),
                 .settle(.restart, within: .seconds(8))
             )
         },
@@ -30,7 +30,7 @@ extension NamedScenario {
             scenario.add(.settle(.start, within: .seconds(8)))
             for host in 6..<9 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(600))))) }
             scenario.add(.settle(.start, within: .seconds(8)), .load(2), .pass(.milliseconds(700)))
-            scenario.add(.settle(.change, within: .seconds(5)), .opinions(8), .settle(.change, within: .seconds(5)))
+            scenario.add(.settle(.change, within: .seconds(5)), .healthReports(8), .settle(.change, within: .seconds(5)))
             scenario.add(.crash(7), .crash(8), .leave(6), .settle(.crash, within: .seconds(8)))
         },
         NamedScenario(name: "backends that go out of one node's configuration leave no counts behind", seeds: 12) {
@@ -46,7 +46,7 @@ extension NamedScenario {
         NamedScenario(name: "three hundred decisions at once reach everybody", seeds: 1) { scenario, random in
             scenario.hostCount = 4
             scenario.begin(&random)
-            for subject in 0..<300 { scenario.add(.decide(subject % 4, subject: subject, isTakenBack: false)) }
+            for subject in 0..<300 { scenario.add(.setOverride(subject % 4, subject: subject, isCleared: false)) }
             scenario.add(.settle(.change, within: .seconds(5)))
         },
         NamedScenario(name: "a node joins a cluster that talks much", seeds: 2) { scenario, random in
@@ -55,7 +55,7 @@ extension NamedScenario {
             scenario.quality.loss = 0.05
             for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
             scenario.add(.settle(.start, within: .seconds(8)))
-            for subject in 0..<100 { scenario.add(.decide(subject % 5, subject: subject, isTakenBack: false)) }
+            for subject in 0..<100 { scenario.add(.setOverride(subject % 5, subject: subject, isCleared: false)) }
             scenario.add(.pass(.milliseconds(100)), .start(5), .settle(.start, within: .seconds(5)))
         },
         NamedScenario(name: "more decisions than the limit are refused, and those there are agreed", seeds: 1) {
@@ -65,7 +65,7 @@ extension NamedScenario {
             scenario.hostCount = 3
             scenario.begin(&random)
             for subject in 0..<60 {
-                scenario.add(.decide(0, subject: subject, isTakenBack: false), .pass(.milliseconds(20)))
+                scenario.add(.setOverride(0, subject: subject, isCleared: false), .pass(.milliseconds(20)))
             }
             scenario.add(.settle(.change, within: .seconds(5)))
         },

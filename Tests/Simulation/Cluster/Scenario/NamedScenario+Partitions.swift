@@ -10,11 +10,11 @@ extension NamedScenario {
             scenario.add(
                 .cut(NetworkPartition(from: [0, 1], to: [2, 3, 4])),
                 .pass(.seconds(30)),
-                .decide(0, subject: 0, isTakenBack: false),
-                .decide(3, subject: 0, isTakenBack: false),
-                .decide(3, subject: 1, isTakenBack: false),
-                .facts(4),
-                .opinions(2),
+                .setOverride(0, subject: 0, isCleared: false),
+                .setOverride(3, subject: 0, isCleared: false),
+                .setOverride(3, subject: 1, isCleared: false),
+                .metadata(4),
+                .healthReports(2),
                 .pass(.seconds(30)),
                 .check("each side sees only itself") { simulation in
                     simulation.sizesOfViews == [2, 2, 3, 3, 3]
@@ -30,8 +30,8 @@ extension NamedScenario {
             scenario.add(
                 .cut(NetworkPartition(from: Set(0..<10), to: Set(10..<20))),
                 .pass(.seconds(30)),
-                .decide(3, subject: 0, isTakenBack: false),
-                .decide(17, subject: 0, isTakenBack: false),
+                .setOverride(3, subject: 0, isCleared: false),
+                .setOverride(17, subject: 0, isCleared: false),
                 .heal,
                 .settle(.heal, within: .seconds(5))
             )
@@ -41,8 +41,8 @@ extension NamedScenario {
             for host in 0..<5 { scenario.add(.cut(NetworkPartition(from: [host], to: Set(0..<5).subtracting([host])))) }
             scenario.add(
                 .pass(.seconds(20)),
-                .decide(1, subject: 0, isTakenBack: false),
-                .decide(2, subject: 0, isTakenBack: false),
+                .setOverride(1, subject: 0, isCleared: false),
+                .setOverride(2, subject: 0, isCleared: false),
                 .check("everybody is alone") { $0.sizesOfViews == [1, 1, 1, 1, 1] },
                 .heal,
                 .settle(.heal, within: .seconds(5))
@@ -71,8 +71,8 @@ extension NamedScenario {
             scenario.add(
                 .harmlessCut(NetworkPartition(from: [2], to: [3])),
                 .pass(.seconds(15)),
-                .decide(2, subject: 0, isTakenBack: false),
-                .facts(3),
+                .setOverride(2, subject: 0, isCleared: false),
+                .metadata(3),
                 .settle(.change, within: .seconds(5)),
                 .heal,
                 .settle(.heal, within: .seconds(5))
@@ -120,7 +120,7 @@ extension NamedScenario {
 
 extension ClusterSimulation {
     /// The number of live members in each host's view.
-    var sizesOfViews: [Int] { hosts.map { $0.process?.view?.living.count ?? 0 } }
+    var sizesOfViews: [Int] { hosts.map { $0.process?.view?.live.count ?? 0 } }
     /// The process of a host.
     func process(_ index: Int) -> SimulatedProcess? { hosts[index].process }
 }

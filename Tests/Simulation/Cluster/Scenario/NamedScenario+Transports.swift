@@ -13,8 +13,8 @@ extension NamedScenario {
                 .check("everybody sees that only TCP reaches it") { simulation in
                     [0, 1, 2, 4].allSatisfy { simulation.sees(3, throughTCPOnly: true, at: $0) }
                 },
-                .decide(0, subject: 0, isTakenBack: false),
-                .facts(3),
+                .setOverride(0, subject: 0, isCleared: false),
+                .metadata(3),
                 .settle(.change, within: .seconds(15)),
                 .heal,
                 .settle(.heal, within: .seconds(5)),
@@ -22,21 +22,21 @@ extension NamedScenario {
                 .check("everybody sees that UDP reaches it again") { simulation in
                     [0, 1, 2, 4].allSatisfy { simulation.sees(3, throughTCPOnly: false, at: $0) }
                 },
-                .check("nobody died") { $0.figures.deaths == 0 }
+                .check("nobody died") { $0.statistics.deaths == 0 }
             )
         },
         NamedScenario(name: "a cluster without TCP keeps its members and tells its news") { scenario, random in
             scenario.begin(&random)
             scenario.add(
                 .harmlessCut(NetworkPartition(from: Set(0..<5), to: Set(0..<5), transport: .tcp)),
-                .decide(0, subject: 0, isTakenBack: false),
-                .facts(3),
-                .opinions(2),
+                .setOverride(0, subject: 0, isCleared: false),
+                .metadata(3),
+                .healthReports(2),
                 .settle(.change, within: .seconds(5)),
                 .pass(.seconds(10)),
                 .crash(4),
                 .settle(.crash, within: .seconds(5)),
-                .check("nobody else died") { $0.figures.deaths <= 4 }
+                .check("nobody else died") { $0.statistics.deaths <= 4 }
             )
         },
         NamedScenario(name: "a node that cannot send doubts itself first") { scenario, random in
@@ -57,8 +57,8 @@ extension NamedScenario {
                 for host in (0..<5).shuffled(using: &random) {
                     scenario.add(.keys(host, numbers), .pass(.milliseconds(Int64(random.below(1_000)))))
                 }
-                scenario.add(.newKeys(numbers), .decide(0, subject: 0, isTakenBack: false))
-                scenario.add(.restart(3, keepsDecisions: false), .settle(.restart, within: .seconds(5)))
+                scenario.add(.newKeys(numbers), .setOverride(0, subject: 0, isCleared: false))
+                scenario.add(.restart(3, keepsOverrides: false), .settle(.restart, within: .seconds(5)))
             }
         },
         NamedScenario(name: "a node with another key is no member") { scenario, random in

@@ -20,7 +20,7 @@ struct NamedScenario: Sendable {
         return scenario
     }
 
-    static let all = partitions + lives + transports + loads + hostility
+    static let all = partitions + lifecycles + transports + loads + attacks
 }
 
 extension ClusterScenario {

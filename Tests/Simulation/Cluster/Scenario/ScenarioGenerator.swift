@@ -109,7 +109,7 @@ struct ScenarioGenerator {
         case .flap:
             let host = someHost
             for _ in 0..<3 {
-                add(.restart(host, keepsDecisions: true))
+                add(.restart(host, keepsOverrides: true))
                 pass(50...900)
             }
             settle(.restart)
@@ -119,15 +119,15 @@ struct ScenarioGenerator {
     private mutating func change() {
         let host = someHost
         switch random.below(6) {
-        case 0, 1: add(.decide(host, subject: random.below(4), isTakenBack: random.below(4) == 0))
-        case 2: add(.facts(host))
-        case 3: add(.opinions(host))
+        case 0, 1: add(.setOverride(host, subject: random.below(4), isCleared: random.below(4) == 0))
+        case 2: add(.metadata(host))
+        case 3: add(.healthReports(host))
         case 4: add(.load(host))
         default:
             // Two operators set the same override concurrently.
             let subject = random.below(2)
-            add(.decide(host, subject: subject, isTakenBack: false))
-            add(.decide(someHost, subject: subject, isTakenBack: random.below(2) == 0))
+            add(.setOverride(host, subject: subject, isCleared: false))
+            add(.setOverride(someHost, subject: subject, isCleared: random.below(2) == 0))
         }
     }
 
@@ -149,14 +149,14 @@ struct ScenarioGenerator {
             add(.crash(host))
             pass(500...5_000)
         }
-        add(.restart(host, keepsDecisions: random.below(2) == 0))
+        add(.restart(host, keepsOverrides: random.below(2) == 0))
         settle(.restart)
     }
 
     private mutating func comeBack(_ host: Int) {
         pass(0...1_000)
         up.insert(host)
-        add(.restart(host, keepsDecisions: random.below(2) == 0))
+        add(.restart(host, keepsOverrides: random.below(2) == 0))
         settle(.restart)
     }
 
@@ -173,7 +173,7 @@ struct ScenarioGenerator {
         if random.below(4) == 0 {
             // A member restarts on one side without the other side knowing.
             let host = someHost
-            add(.restart(host, keepsDecisions: random.below(2) == 0))
+            add(.restart(host, keepsOverrides: random.below(2) == 0))
             pass(0...4_000)
         }
         add(.heal)
@@ -196,9 +196,9 @@ struct ScenarioGenerator {
         let host = someHost
         let step = Int64(random.below(7_200_000)) - 3_600_000
         add(.setClock(host, step))
-        add(.decide(host, subject: random.below(2), isTakenBack: false))
+        add(.setOverride(host, subject: random.below(2), isCleared: false))
         pass(0...1_000)
-        add(.decide(someHost, subject: random.below(2), isTakenBack: random.below(3) == 0))
+        add(.setOverride(someHost, subject: random.below(2), isCleared: random.below(3) == 0))
         settle(.change)
         if random.below(2) == 0 {
             // If the clock went back, the new process gets an earlier epoch.
@@ -211,7 +211,7 @@ struct ScenarioGenerator {
         pass(300...1_000)
         for _ in 0...random.below(3) {
             var kinds = SimulatedAttacker.Kind.allCases
-            if scenario.isSealed { kinds.removeAll { $0 == .invented } }
+            if scenario.isSealed { kinds.removeAll { $0 == .forged } }
             add(.junk(kinds[random.below(kinds.count)], 20 + random.below(120)))
             pass(50...400)
         }

@@ -28,11 +28,11 @@ struct LegacyHealthState: SimulatedHealthState {
 
     var nextEvent: Duration? {
         let stale = records.map { $0.checkedAt + timing.freshFor }.min()
-        let silence = isChecking ? nil : silentSince.map { $0 + timing.patience }
+        let silence = isChecking ? nil : silentSince.map { $0 + timing.reportTimeout }
         return [stale, silence].compactMap { $0 }.min()
     }
 
-    func ownObservation(now: Duration) -> ClusterHealthState.Observation? {
+    func localObservation(now: Duration) -> ClusterHealthState.Observation? {
         records.first { $0.member == own }.map {
             .init(isUp: $0.isUp, streak: $0.streak, age: now - $0.checkedAt)
         }
@@ -43,12 +43,12 @@ struct LegacyHealthState: SimulatedHealthState {
         return settle(now: now)
     }
 
-    mutating func heard(
+    mutating func receiveReport(
         from member: String,
         _ observation: ClusterHealthState.Observation,
         now: Duration
     ) -> ClusterHealthState.Change {
-        keep(
+        store(
             Record(
                 member: member,
                 isUp: observation.isUp,
@@ -59,20 +59,20 @@ struct LegacyHealthState: SimulatedHealthState {
         return settle(now: now)
     }
 
-    mutating func checked(_ history: CheckHistory, now: Duration) -> ClusterHealthState.Change {
+    mutating func recordCheck(_ history: CheckHistory, now: Duration) -> ClusterHealthState.Change {
         guard isChecking else { return .none }
-        keep(Record(member: own, isUp: history.state == .up, streak: history.confirmations, checkedAt: now))
+        store(Record(member: own, isUp: history.state == .up, streak: history.confirmations, checkedAt: now))
         return settle(now: now)
     }
 
-    mutating func gone(_ member: String, now: Duration) -> ClusterHealthState.Change {
+    mutating func removeMember(_ member: String, now: Duration) -> ClusterHealthState.Change {
         records.removeAll { $0.member == member }
         return settle(now: now)
     }
 
     mutating func tick(now: Duration) -> ClusterHealthState.Change { settle(now: now) }
 
-    private mutating func keep(_ record: Record) {
+    private mutating func store(_ record: Record) {
         records.removeAll { $0.member == record.member }
         records.append(record)
     }
@@ -81,17 +81,17 @@ struct LegacyHealthState: SimulatedHealthState {
         records.removeAll { now - $0.checkedAt >= timing.freshFor }
         silentSince = records.contains { $0.member != own } ? nil : silentSince ?? now
         let wasChecking = isChecking
-        isChecking = checkers.contains(own) || silentSince.map { now - $0 >= timing.patience } ?? false
+        isChecking = checkers.contains(own) || silentSince.map { now - $0 >= timing.reportTimeout } ?? false
         if wasChecking, !isChecking { records.removeAll { $0.member == own } }
         let before = state
-        state = judge()
+        state = majorityState()
         return .init(
             verdict: state == before ? .unchanged : state == .up ? .becameUp : .becameDown,
             checks: isChecking == wasChecking ? .unchanged : isChecking ? .begin : .end
         )
     }
 
-    private func judge() -> CheckHistory.State {
+    private func majorityState() -> CheckHistory.State {
         let ownSays = records.first { $0.member == own }?.isUp
         if ownSays == false { return .down }
         let assigned = records.filter { checkers.contains($0.member) }
@@ -103,9 +103,9 @@ struct LegacyHealthState: SimulatedHealthState {
     }
 
     // Features that the first release lacked.
-    var isDoubtful: Bool { false }
-    mutating func served(now: Duration) {}
-    mutating func failed(now: Duration) -> ClusterHealthState.Change { .none }
-    mutating func needed(_ isNeeded: Bool, now: Duration) -> ClusterHealthState.Change { .none }
-    func tell(_ members: inout FaultyMemberDetector) {}
+    var isDownOnlyByPeers: Bool { false }
+    mutating func requestsSucceeded(now: Duration) {}
+    mutating func requestsFailed(now: Duration) -> ClusterHealthState.Change { .none }
+    mutating func setPoolDown(_ isPoolDown: Bool, now: Duration) -> ClusterHealthState.Change { .none }
+    func report(_ members: inout FaultyMemberDetector) {}
 }

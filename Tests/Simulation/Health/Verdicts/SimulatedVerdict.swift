@@ -7,23 +7,23 @@ protocol SimulatedHealthState {
 
     var state: CheckHistory.State { get }
     var isChecking: Bool { get }
-    var isDoubtful: Bool { get }
+    var isDownOnlyByPeers: Bool { get }
     var nextEvent: Duration? { get }
-    func ownObservation(now: Duration) -> ClusterHealthState.Observation?
+    func localObservation(now: Duration) -> ClusterHealthState.Observation?
 
     mutating func assigned(to: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
-    mutating func heard(from: String, _: ClusterHealthState.Observation, now: Duration) -> ClusterHealthState.Change
-    mutating func checked(_: CheckHistory, now: Duration) -> ClusterHealthState.Change
-    mutating func served(now: Duration)
-    mutating func failed(now: Duration) -> ClusterHealthState.Change
-    mutating func needed(_: Bool, now: Duration) -> ClusterHealthState.Change
-    mutating func gone(_: String, now: Duration) -> ClusterHealthState.Change
+    mutating func receiveReport(from: String, _: ClusterHealthState.Observation, now: Duration) -> ClusterHealthState.Change
+    mutating func recordCheck(_: CheckHistory, now: Duration) -> ClusterHealthState.Change
+    mutating func requestsSucceeded(now: Duration)
+    mutating func requestsFailed(now: Duration) -> ClusterHealthState.Change
+    mutating func setPoolDown(_: Bool, now: Duration) -> ClusterHealthState.Change
+    mutating func removeMember(_: String, now: Duration) -> ClusterHealthState.Change
     mutating func tick(now: Duration) -> ClusterHealthState.Change
-    func tell(_ members: inout FaultyMemberDetector)
+    func report(_ members: inout FaultyMemberDetector)
 }
 
 extension ClusterHealthState: SimulatedHealthState {
     static var candidateCount: Int { CheckerAssignment.candidateCount }
 
-    func tell(_ members: inout FaultyMemberDetector) { members.count(self) }
+    func report(_ members: inout FaultyMemberDetector) { members.count(self) }
 }

@@ -9,7 +9,7 @@ import NIOCore
 /// later event loop iteration. Confined to its event loop.
 final class CompressedBody {
     /// The maximum number of cached bytes written per event loop iteration.
-    static let storedPartMax = 65_536
+    static let maxCachedChunkSize = 65_536
 
     /// Nil until there is something to compress.
     private var encoder: (any BodyEncoder)?
@@ -18,77 +18,77 @@ final class CompressedBody {
     /// A body without a reservation is compressed in one call.
     private var isReserved = true
     private let kind: CompressionScheduler.EncoderKind
-    private let lane: CompressionScheduler
+    private let connectionPool: CompressionScheduler
     /// Nil once the exchange has ended.
     private var exchange: Exchange?
-    private var waiting: [ByteBuffer] = []
+    private var pendingInput: [ByteBuffer] = []
     /// Nil if the response is not expected to repeat.
-    private var repeated: CompressionCacheCursor?
+    private var cacheCursor: CompressionCacheCursor?
     /// The unsent part of a cache hit, or nil if the encoder produces the output.
-    private var storedRest: ByteBuffer?
+    private var remainingCachedOutput: ByteBuffer?
     /// Whether the encoder may have buffered input.
-    private var isHeldBack = false
+    private var needsFlush = false
     /// Whether the backend has closed the connection, which ends a close-delimited body.
-    private var isInputOver = false
+    private var isInputEnded = false
     private(set) var isWritten = false
     var isQueued = false
 
     /// Returns nil if the event loop's encoder memory is exhausted.
     ///
     /// `key` is the ``StoredBodies`` key, or nil to bypass the cache.
-    init?(of exchange: Exchange, _ kind: CompressionScheduler.EncoderKind, key: Int?, in lane: CompressionScheduler) {
-        guard lane.reserve(kind) else { return nil }
+    init?(of exchange: Exchange, _ kind: CompressionScheduler.EncoderKind, key: Int?, in connectionPool: CompressionScheduler) {
+        guard connectionPool.reserve(kind) else { return nil }
         self.kind = kind
-        self.lane = lane
+        self.connectionPool = connectionPool
         self.exchange = exchange
-        self.repeated = key.flatMap { CompressionCacheCursor(key: $0, in: lane.stored) }
+        self.cacheCursor = key.flatMap { CompressionCacheCursor(key: $0, in: connectionPool.cache) }
     }
 
     /// Releases all resources when the exchange ends.
     func end() {
         guard self.exchange != nil else { return }
         self.exchange = nil
-        self.waiting = []
-        self.repeated?.end(isWhole: self.isWritten)
+        self.pendingInput = []
+        self.cacheCursor?.end(isComplete: self.isWritten)
         self.releaseEncoder()
     }
 
     private func releaseEncoder() {
-        if self.isReserved { self.lane.release(self.kind) }
+        if self.isReserved { self.connectionPool.release(self.kind) }
         self.isReserved = false
-        if let encoder = self.encoder.take() { self.lane.giveBack(encoder, self.kind) }
+        if let encoder = self.encoder.take() { self.connectionPool.recycle(encoder, self.kind) }
     }
 
     /// Whether work remains, which pauses the backend and keeps the exchange open.
-    var isBusy: Bool { !self.waiting.isEmpty || (self.isComplete && !self.isWritten) }
+    var isBusy: Bool { !self.pendingInput.isEmpty || (self.isComplete && !self.isWritten) }
 
-    private var isComplete: Bool { self.isInputOver || self.exchange?.answerBody.isComplete == true }
+    private var isComplete: Bool { self.isInputEnded || self.exchange?.responseBody.isComplete == true }
 
     // MARK: Input
 
     /// Queues a body chunk for compression.
-    func add(_ piece: ByteBuffer) {
-        if self.repeated?.add(piece, waiting: &self.waiting) == nil { self.waiting.append(piece) }
+    func add(_ chunk: ByteBuffer) {
+        if self.cacheCursor?.add(chunk, waiting: &self.pendingInput) == nil { self.pendingInput.append(chunk) }
     }
 
     /// Compresses as much queued input as this event loop iteration's budget allows.
-    func work(into output: inout ByteBuffer) {
+    func compress(into output: inout ByteBuffer) {
         guard !self.isWritten else { return }
-        if self.isComplete, self.storedRest == nil { self.storedRest = self.repeated?.result(waiting: &self.waiting) }
-        guard self.storedRest == nil else { return self.writeStored(to: &output) }
-        guard self.waiting.isEmpty || self.lane.room(for: self.kind) > 0 else { return self.awaitTurn() }
+        if self.isComplete, self.remainingCachedOutput == nil { self.remainingCachedOutput = self.cacheCursor?.result(waiting: &self.pendingInput) }
+        guard self.remainingCachedOutput == nil else { return self.writeCached(to: &output) }
+        guard self.pendingInput.isEmpty || self.connectionPool.remainingBudget(for: self.kind) > 0 else { return self.deferToNextIteration() }
         var isEnded = false
-        while var piece = self.waiting.first {
-            let room = self.isReserved ? self.lane.room(for: self.kind) : .max
-            guard room > 0, let part = piece.readSlice(length: min(room, piece.readableBytes)) else {
-                self.lane.enqueue(self)
+        while var chunk = self.pendingInput.first {
+            let room = self.isReserved ? self.connectionPool.remainingBudget(for: self.kind) : .max
+            guard room > 0, let part = chunk.readSlice(length: min(room, chunk.readableBytes)) else {
+                self.connectionPool.enqueue(self)
                 return
             }
-            if piece.readableBytes > 0 { self.waiting[0] = piece } else { self.waiting.removeFirst() }
+            if chunk.readableBytes > 0 { self.pendingInput[0] = chunk } else { self.pendingInput.removeFirst() }
             // Signaling the end with the last bytes saves the encoder from copying them into its window.
-            isEnded = self.waiting.isEmpty && self.isComplete
+            isEnded = self.pendingInput.isEmpty && self.isComplete
             self.write(part, isEnded ? .end : .more, to: &output)
-            self.lane.spend(part.readableBytes, by: self.kind)
+            self.connectionPool.spend(part.readableBytes, by: self.kind)
         }
         guard self.isComplete else { return }
         if !isEnded { self.write(ByteBuffer(), .end, to: &output) }
@@ -99,21 +99,21 @@ final class CompressedBody {
     ///
     /// A small, complete body needs an encoder for only one call, so it releases its reservation. Otherwise a few
     /// hundred waiting clients would exhaust the encoder memory and disable compression for other responses.
-    private func awaitTurn() {
+    private func deferToNextIteration() {
         if self.isReserved, self.encoder == nil, self.isComplete,
-            self.waiting.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesInTurn
+            self.pendingInput.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesPerIteration
         {
             self.releaseEncoder()
         }
-        self.lane.enqueue(self)
+        self.connectionPool.enqueue(self)
     }
 
     /// Writes the next chunk of a cache hit, so that a slow client does not get all of it queued at once.
-    private func writeStored(to output: inout ByteBuffer) {
-        let rest = self.storedRest?.readableBytes ?? 0
-        guard let part = self.storedRest?.readSlice(length: min(rest, Self.storedPartMax)) else { return }
+    private func writeCached(to output: inout ByteBuffer) {
+        let rest = self.remainingCachedOutput?.readableBytes ?? 0
+        guard let part = self.remainingCachedOutput?.readSlice(length: min(rest, Self.maxCachedChunkSize)) else { return }
         Self.write(chunk: part, to: &output)
-        if part.readableBytes < rest { self.lane.enqueue(self) } else { self.writeEnd(to: &output) }
+        if part.readableBytes < rest { self.connectionPool.enqueue(self) } else { self.writeEnd(to: &output) }
     }
 
     private func writeEnd(to output: inout ByteBuffer) {
@@ -131,29 +131,29 @@ final class CompressedBody {
     }
 
     private func flush(into output: inout ByteBuffer) {
-        guard self.isHeldBack, self.waiting.isEmpty, !self.isWritten else { return }
+        guard self.needsFlush, self.pendingInput.isEmpty, !self.isWritten else { return }
         self.write(ByteBuffer(), .flush, to: &output)
     }
 
     /// Marks the end of the input.
-    func inputEnded() { self.isInputOver = true }
+    func inputEnded() { self.isInputEnded = true }
 
     /// Handles a backend close that delimits or follows the complete response.
     func backendEnded() {
-        self.isInputOver = true
-        self.lane.enqueue(self)
+        self.isInputEnded = true
+        self.connectionPool.enqueue(self)
     }
 
     /// Compresses some bytes and writes the result as a chunk.
     private func write(_ part: ByteBuffer, _ purpose: FlushMode, to output: inout ByteBuffer) {
-        let encoder = self.encoder ?? self.lane.take(self.kind)
+        let encoder = self.encoder ?? self.connectionPool.take(self.kind)
         self.encoder = encoder
-        self.lane.scratch.clear()
+        self.connectionPool.scratch.clear()
         part.withUnsafeReadableBytes { input in
             var rest = input
             var isDone = false
             while !isDone {
-                self.lane.scratch.writeWithUnsafeMutableBytes(minimumWritableBytes: 4_096) { room in
+                self.connectionPool.scratch.writeWithUnsafeMutableBytes(minimumWritableBytes: 4_096) { room in
                     let step = encoder.encode(rest, purpose, into: room)
                     rest = UnsafeRawBufferPointer(rebasing: rest[step.read...])
                     isDone = step.isDone
@@ -161,9 +161,9 @@ final class CompressedBody {
                 }
             }
         }
-        self.isHeldBack = purpose == .more
-        self.repeated?.note(encoded: self.lane.scratch)
-        Self.write(chunk: self.lane.scratch, to: &output)
+        self.needsFlush = purpose == .more
+        self.cacheCursor?.record(encoded: self.connectionPool.scratch)
+        Self.write(chunk: self.connectionPool.scratch, to: &output)
     }
 
     private static func write(chunk: ByteBuffer, to output: inout ByteBuffer) {
@@ -180,16 +180,16 @@ final class CompressedBody {
     // MARK: Later iterations
 
     /// Resumes compression when the client becomes writable.
-    func clientResumed() { if self.isBusy { self.lane.enqueue(self) } }
+    func clientResumed() { if self.isBusy { self.connectionPool.enqueue(self) } }
 
     /// Compresses more of the body and queues it for the client; returns whether ``send()`` has to follow.
     func resume() -> Bool {
         // ``clientResumed()`` requeues the body once the client is writable.
         guard let exchange = self.exchange, exchange.connection.isWritable else { return false }
-        var output = exchange.worker.answerBuffers.take()
-        self.work(into: &output)
+        var output = exchange.worker.responseBuffers.take()
+        self.compress(into: &output)
         self.flush(into: &output)
-        exchange.worker.answerBuffers.giveBack(output)
+        exchange.worker.responseBuffers.recycle(output)
         if output.readableBytes > 0 { exchange.write(output) }
         return true
     }
@@ -200,15 +200,15 @@ final class CompressedBody {
         let now = exchange.worker.now
         guard !self.isWritten else {
             let upstream = exchange.upstream
-            let isClean = exchange.attempt?.tail == nil && !exchange.answerBody.isLoose
+            let isClean = exchange.attempt?.tail == nil && !exchange.responseBody.isAmbiguous
             exchange.finish(nil, isClean: isClean, now: now)
             upstream?.resumeReading()
             return
         }
         exchange.connection.flush()
-        exchange.arm(now: now)
+        exchange.setDeadline(now: now)
         guard exchange.isClientWritable else { return }
         exchange.upstream?.resumeReading()
-        if let file = exchange.extras?.file { file.goOn(exchange, now: now) }
+        if let file = exchange.extras?.file { file.sendMore(exchange, now: now) }
     }
 }

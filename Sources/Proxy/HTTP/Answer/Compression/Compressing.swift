@@ -15,8 +15,8 @@ enum CompressionFilter {
             return self.decide(exchange, head, by: compression, level: rules.compressionLevel)
         }
         switch verdict {
-        case .leave: break
-        case .mark(let changed), .encode(let changed):
+        case .passThrough: break
+        case .replaceHead(let changed), .encode(let changed):
             output.moveWriterIndex(to: start)
             output.writeBytes(changed)
         }
@@ -29,9 +29,9 @@ enum CompressionFilter {
         by compression: CompressionRules,
         level: Int
     ) -> CompressionRules.Action {
-        let hasBody = !exchange.answerBody.isComplete
+        let hasBody = !exchange.responseBody.isComplete
         func verdict(_ coding: ContentCoding?) -> CompressionRules.Action {
-            compression.verdict(on: head, coding: coding, hasBody: hasBody, known: self.knownTags(of: exchange))
+            compression.action(on: head, coding: coding, hasBody: hasBody, cachedETags: self.clientETags(of: exchange))
         }
         let wanted = verdict(hasBody || exchange.method == .head ? exchange.coding : nil)
         guard case .encode = wanted, hasBody else { return wanted }
@@ -39,19 +39,19 @@ enum CompressionFilter {
     }
 
     /// Maps the ETags of compressed responses in conditional headers back to the backend's original ETags.
-    static func restoreTags(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
+    static func restoreETags(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         let parser = exchange.parser
-        guard parser.hasField(named: "if-none-match", in: raw) || parser.hasField(named: "if-match", in: raw),
+        guard parser.hasHeader(named: "if-none-match", in: raw) || parser.hasHeader(named: "if-match", in: raw),
             let head = exchange.requestHead,
-            let restored = head.withUnsafeReadableBytes({ CompressedETag.restored($0) })
+            let restored = head.withUnsafeReadableBytes({ CompressedETag.restoringOriginals($0) })
         else { return }
-        exchange.useExtras().knownTags = self.knownTags(of: exchange)
+        exchange.ensureExtras().clientETags = self.clientETags(of: exchange)
         exchange.requestHead = ByteBuffer(bytes: restored)
     }
 
     /// Returns the client's `If-None-Match` value.
-    private static func knownTags(of exchange: Exchange) -> [UInt8] {
-        if let known = exchange.extras?.knownTags { return known }
+    private static func clientETags(of exchange: Exchange) -> [UInt8] {
+        if let known = exchange.extras?.clientETags { return known }
         return exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "if-none-match", in: $0) } ?? []
     }
 
@@ -61,11 +61,11 @@ enum CompressionFilter {
         // Server-sent event streams are long-lived and may be many, so they use low-memory encoders.
         let type = HeaderLines(head).first { $0.isNamed("content-type") }
         let isSmall = type?.value.starts(with: "text/event-stream".utf8) == true
-        let kind = CompressionScheduler.EncoderKind(coding: coding, level: level, isSmall: isSmall)
+        let kind = CompressionScheduler.EncoderKind(coding: coding, level: level, isLowMemory: isSmall)
         let pool = exchange.pool?.settings.name
         let key = isSmall ? nil : CompressionCache.key(of: head, from: pool, kind: kind)
         let body = CompressedBody(of: exchange, kind, key: key, in: exchange.worker.compression)
-        if let body { exchange.useExtras().compressed = body }
+        if let body { exchange.ensureExtras().compressed = body }
         return body != nil
     }
 }

@@ -9,42 +9,42 @@ final class CompressionScheduler {
     /// The budget per iteration at the fastest level, which takes almost a millisecond.
     ///
     /// With a smaller budget, subsequent requests reach the backends one at a time, each causing a wakeup.
-    static let turnMax = 262_144
+    static let maxBytesPerIteration = 262_144
     /// The fewest bytes that are worth compressing in an iteration.
-    private static let partMin = 4_096
+    private static let minChunkSize = 4_096
     /// The encoder memory limit, beyond which responses are sent uncompressed.
-    private static let heldBytesMax = 64 << 20
-    private static let spareMax = 8
+    private static let maxReservedBytes = 64 << 20
+    private static let maxIdleEncoders = 8
 
     private let eventLoop: any EventLoop
     /// The budget used in this iteration, in bytes at the fastest level.
     private var spent = 0
     /// The bodies queued for later iterations, oldest first.
     private var waiting: [CompressedBody] = []
-    private var isRoundDue = false
-    private(set) var spares: [(kind: EncoderKind, encoder: any BodyEncoder)] = []
+    private var isRoundScheduled = false
+    private(set) var idleEncoders: [(kind: EncoderKind, encoder: any BodyEncoder)] = []
     /// The memory size of each encoder kind used so far.
     private var sizes: [EncoderKind: Int] = [:]
     /// The encoder memory reserved by responses in progress.
-    private(set) var heldBytes = 0
+    private(set) var reservedBytes = 0
     /// The output buffer shared by all encoders.
     var scratch = ByteBuffer()
-    let stored = CompressionCache()
+    let cache = CompressionCache()
 
     /// The settings that must match for an encoder to be reused.
     struct EncoderKind: Hashable {
         let coding: ContentCoding
         let level: Int
         /// Whether the encoder uses little memory; see ``BodyEncoder``.
-        let isSmall: Bool
+        let isLowMemory: Bool
 
         /// The CPU cost per byte relative to the fastest level.
-        var cost: Int { self.level < 3 && !self.isSmall ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
+        var cost: Int { self.level < 3 && !self.isLowMemory ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
 
-        var bytesInTurn: Int { CompressionScheduler.turnMax / self.cost }
+        var bytesPerIteration: Int { CompressionScheduler.maxBytesPerIteration / self.cost }
 
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
-            self.coding.encoder(level: self.level, isSmall: self.isSmall)
+            self.coding.encoder(level: self.level, usesLowMemory: self.isLowMemory)
         }
     }
 
@@ -56,18 +56,18 @@ final class CompressionScheduler {
     ///
     /// Returns false at the memory limit.
     func reserve(_ kind: EncoderKind) -> Bool {
-        guard self.heldBytes < Self.heldBytesMax else { return false }
+        guard self.reservedBytes < Self.maxReservedBytes else { return false }
         if self.sizes[kind] == nil, let first = kind.makeEncoder() {
-            self.sizes[kind] = first.heldBytes
-            self.keep(first, kind)
+            self.sizes[kind] = first.memorySize
+            self.addIdle(first, kind)
         }
         guard let size = self.sizes[kind] else { return false }
-        self.heldBytes += size
+        self.reservedBytes += size
         return true
     }
 
     /// Releases a reservation.
-    func release(_ kind: EncoderKind) { self.heldBytes -= self.sizes[kind] ?? 0 }
+    func release(_ kind: EncoderKind) { self.reservedBytes -= self.sizes[kind] ?? 0 }
 
     /// Returns an encoder.
     ///
@@ -75,35 +75,35 @@ final class CompressionScheduler {
     ///
     /// Responses take one only when they run, so queued responses share a few encoders, which stay in the CPU cache.
     func take(_ kind: EncoderKind) -> any BodyEncoder {
-        if let index = self.spares.lastIndex(where: { $0.kind == kind }) {
-            return self.spares.remove(at: index).encoder
+        if let index = self.idleEncoders.lastIndex(where: { $0.kind == kind }) {
+            return self.idleEncoders.remove(at: index).encoder
         }
         guard let encoder = kind.makeEncoder() else { preconditionFailure("out of memory allocating an encoder") }
         return encoder
     }
 
     /// Resets an encoder and keeps it for reuse.
-    func giveBack(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
-        if encoder.begin() { self.keep(encoder, kind) }
+    func recycle(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
+        if encoder.reset() { self.addIdle(encoder, kind) }
     }
 
-    private func keep(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
-        if self.spares.count == Self.spareMax { self.spares.removeFirst() }
-        self.spares.append((kind, encoder))
+    private func addIdle(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
+        if self.idleEncoders.count == Self.maxIdleEncoders { self.idleEncoders.removeFirst() }
+        self.idleEncoders.append((kind, encoder))
     }
 
     // MARK: Iterations
 
     /// Returns how many bytes may still be compressed in this iteration, or 0 if too few to be worthwhile.
-    func room(for kind: EncoderKind) -> Int {
-        let room = (Self.turnMax - self.spent) / kind.cost
-        return room < min(Self.partMin, kind.bytesInTurn) ? 0 : room
+    func remainingBudget(for kind: EncoderKind) -> Int {
+        let room = (Self.maxBytesPerIteration - self.spent) / kind.cost
+        return room < min(Self.minChunkSize, kind.bytesPerIteration) ? 0 : room
     }
 
     /// Charges compressed bytes to this iteration's budget.
     func spend(_ bytes: Int, by kind: EncoderKind) {
         self.spent += bytes * kind.cost
-        self.expectRound()
+        self.scheduleRound()
     }
 
     /// Queues a body for a later iteration.
@@ -111,24 +111,24 @@ final class CompressionScheduler {
         guard !body.isQueued else { return }
         body.isQueued = true
         self.waiting.append(body)
-        self.expectRound()
+        self.scheduleRound()
     }
 
-    private func expectRound() {
-        guard !self.isRoundDue else { return }
-        self.isRoundDue = true
+    private func scheduleRound() {
+        guard !self.isRoundScheduled else { return }
+        self.isRoundScheduled = true
         // Scheduled tasks, even those that are due at once, run once in an iteration, after the sockets were served.
         _ = self.eventLoop.assumeIsolated().scheduleTask(in: .zero) { self.beginRound() }
     }
 
     private func beginRound() {
-        self.isRoundDue = false
+        self.isRoundScheduled = false
         self.spent = 0
         let bodies = self.waiting
         self.waiting = []
         var written: [CompressedBody] = []
         for (index, body) in bodies.enumerated() {
-            guard self.spent < Self.turnMax else {
+            guard self.spent < Self.maxBytesPerIteration else {
                 // These bodies go first: they have waited longer than those that were added meanwhile.
                 self.waiting.insert(contentsOf: bodies[index...], at: 0)
                 break
@@ -138,6 +138,6 @@ final class CompressionScheduler {
         }
         // Send in one burst: compressing between sends would let the receiver sleep and need a wakeup for each.
         for body in written { body.send() }
-        if !self.waiting.isEmpty { self.expectRound() }
+        if !self.waiting.isEmpty { self.scheduleRound() }
     }
 }

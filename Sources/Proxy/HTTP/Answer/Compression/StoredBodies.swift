@@ -6,13 +6,13 @@ import NIOCore
 /// The key only selects a candidate. Cached output is used only if the response is byte-for-byte identical. Confined to
 /// its event loop.
 final class CompressionCache {
-    static let bodySizeMax = 1 << 20
+    static let maxBodySize = 1 << 20
     /// The limit on the total size of uncompressed and compressed bodies.
-    static let heldBytesMax = 8 << 20
+    static let maxCachedBytes = 8 << 20
     /// The limit on cached bodies, and on keys remembered as seen once.
-    private static let countMax = 1_024
+    private static let maxCount = 1_024
     /// The maximum number of bodies being recorded concurrently.
-    private static let recordingsMax = 4
+    private static let maxRecordings = 4
 
     final class Body {
         var plain = ByteBuffer()
@@ -20,7 +20,7 @@ final class CompressionCache {
         var encoded = ByteBuffer()
         fileprivate var lastUse = 0
 
-        fileprivate var heldBytes: Int { self.plain.capacity + self.encoded.capacity }
+        fileprivate var cachedBytes: Int { self.plain.capacity + self.encoded.capacity }
     }
 
     private var bodies: [Int: Body] = [:]
@@ -30,7 +30,7 @@ final class CompressionCache {
     private var seen: Set<Int> = []
     private var recordings: Set<Int> = []
     private var uses = 0
-    private(set) var heldBytes = 0
+    private(set) var cachedBytes = 0
 
     /// Returns a response's cache key, or nil if it has neither `ETag` nor `Last-Modified`.
     ///
@@ -55,14 +55,14 @@ final class CompressionCache {
         return body
     }
 
-    func forget(_ key: Int) { self.heldBytes -= self.bodies.removeValue(forKey: key)?.heldBytes ?? 0 }
+    func remove(_ key: Int) { self.cachedBytes -= self.bodies.removeValue(forKey: key)?.cachedBytes ?? 0 }
 
     /// Returns whether to record a response.
     ///
     /// If true, the caller must call ``endRecording(of:as:)``.
     func beginRecording(of key: Int) -> Bool {
-        if self.seen.count >= Self.countMax { self.seen.removeAll(keepingCapacity: true) }
-        guard !self.seen.insert(key).inserted, self.recordings.count < Self.recordingsMax else { return false }
+        if self.seen.count >= Self.maxCount { self.seen.removeAll(keepingCapacity: true) }
+        guard !self.seen.insert(key).inserted, self.recordings.count < Self.maxRecordings else { return false }
         self.seen.remove(key)
         return self.recordings.insert(key).inserted
     }
@@ -73,14 +73,14 @@ final class CompressionCache {
     func endRecording(of key: Int, as body: Body?) {
         self.recordings.remove(key)
         guard let body else { return }
-        self.forget(key)
-        while self.heldBytes + body.heldBytes > Self.heldBytesMax || self.bodies.count >= Self.countMax,
+        self.remove(key)
+        while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes || self.bodies.count >= Self.maxCount,
             let oldest = self.bodies.min(by: { $0.value.lastUse < $1.value.lastUse })
         {
-            self.forget(oldest.key)
+            self.remove(oldest.key)
         }
         self.bodies[key] = body
-        self.heldBytes += body.heldBytes
+        self.cachedBytes += body.cachedBytes
         _ = self.body(at: key)
     }
 }
@@ -91,7 +91,7 @@ struct CompressionCacheCursor {
         /// The first `count` bytes match the cached body.
         case comparing(CompressionCache.Body, count: Int)
         case recording(CompressionCache.Body)
-        case over
+        case finished
     }
 
     private let store: CompressionCache
@@ -110,23 +110,23 @@ struct CompressionCacheCursor {
     }
 
     /// Processes the next chunk, appending any bytes that need compression to `waiting`.
-    mutating func add(_ piece: ByteBuffer, waiting: inout [ByteBuffer]) {
+    mutating func add(_ chunk: ByteBuffer, waiting: inout [ByteBuffer]) {
         switch self.state {
         case .comparing(let body, let count):
-            guard body.plain.getSlice(at: count, length: piece.readableBytes) != piece else {
-                self.state = .comparing(body, count: count + piece.readableBytes)
+            guard body.plain.getSlice(at: count, length: chunk.readableBytes) != chunk else {
+                self.state = .comparing(body, count: count + chunk.readableBytes)
                 return
             }
             self.stopComparing(waiting: &waiting)
         case .recording(let body):
-            if body.plain.readableBytes + piece.readableBytes > CompressionCache.bodySizeMax {
-                self.end(isWhole: false)
+            if body.plain.readableBytes + chunk.readableBytes > CompressionCache.maxBodySize {
+                self.end(isComplete: false)
             } else {
-                body.plain.writeImmutableBuffer(piece)
+                body.plain.writeImmutableBuffer(chunk)
             }
-        case .over: break
+        case .finished: break
         }
-        waiting.append(piece)
+        waiting.append(chunk)
     }
 
     /// Returns the cached output if the complete body matched; otherwise appends the withheld bytes to `waiting`.
@@ -139,18 +139,18 @@ struct CompressionCacheCursor {
     private mutating func stopComparing(waiting: inout [ByteBuffer]) {
         guard case .comparing(let body, let count) = self.state else { return }
         if count > 0, let same = body.plain.getSlice(at: 0, length: count) { waiting.append(same) }
-        self.store.forget(self.key)
-        self.state = .over
+        self.store.remove(self.key)
+        self.state = .finished
     }
 
     /// Records encoder output.
-    func note(encoded: ByteBuffer) {
+    func record(encoded: ByteBuffer) {
         if case .recording(let body) = self.state { body.encoded.writeImmutableBuffer(encoded) }
     }
 
     /// Ends the recording, and caches the body if the encoder completed it.
-    mutating func end(isWhole: Bool) {
-        if case .recording(let body) = self.state { self.store.endRecording(of: self.key, as: isWhole ? body : nil) }
-        self.state = .over
+    mutating func end(isComplete: Bool) {
+        if case .recording(let body) = self.state { self.store.endRecording(of: self.key, as: isComplete ? body : nil) }
+        self.state = .finished
     }
 }
