@@ -1,8 +1,8 @@
 // swift-tools-version: 6.1
 import PackageDescription
 
-/// The page that a node shows in a browser, which becomes a part of the program.
-let pageFiles = [
+/// The dashboard's assets, which are embedded in the program.
+let dashboardFiles = [
     "page.html", "page.css", "page.svg", "page.js", "parts.js", "charts.js", "pools.js", "side.js", "dialog.js",
     "notices.js", "clients.js", "rollout.js",
 ]
@@ -72,12 +72,12 @@ let package = Package(
         .target(name: "Health", dependencies: ["Base"]),
         .target(name: "Tracing", dependencies: ["Base"]),
         .target(name: "Statistics", dependencies: ["Base"]),
-        .target(name: "Sharing", dependencies: ["Base", "Statistics"]),
+        .target(name: "SharedTables", dependencies: ["Base", "Statistics"]),
         .target(name: "Rollouts", dependencies: ["ApusConfiguration", "Base", "Cryptography", "Statistics"]),
-        .target(name: "Page", resources: pageFiles.map { .embedInCode("Files/\($0)") }),
+        .target(name: "Dashboard", resources: dashboardFiles.map { .embedInCode("Files/\($0)") }),
         .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
         .target(
-            name: "Access",
+            name: "Auth",
             dependencies: ["ApusConfiguration", "Base", "CCrypt", "Cryptography", "HTTPWire", "Statistics"]
         ),
         .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "CQUIC", "Cryptography", "HTTPWire"]),
@@ -113,7 +113,7 @@ let package = Package(
         .target(
             name: "Routing",
             dependencies: [
-                "ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire", "Sharing", "Statistics",
+                "ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire", "SharedTables", "Statistics",
             ]
         ),
         .target(
@@ -130,10 +130,10 @@ let package = Package(
             name: "Proxy",
             dependencies: modules(
                 [
-                    "Access", "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "CLinux",
+                    "Auth", "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "CLinux",
                     "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "Multiplexing", "HTTPWire",
                     "Logs",
-                    "Routing", "Sharing", "Statistics", "Systemd", "Tracing",
+                    "Routing", "SharedTables", "Statistics", "Systemd", "Tracing",
                 ],
                 and: nio + tls + logging
             )
@@ -145,7 +145,10 @@ let package = Package(
         .target(
             name: "Control",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "CVersion", "HTTPWire", "Page", "Rollouts", "Statistics", "Systemd"],
+                [
+                    "ApusConfiguration", "Base", "CVersion", "HTTPWire", "Dashboard", "Rollouts", "Statistics",
+                    "Systemd",
+                ],
                 and: nio + nioHTTP + logging + lifecycle
             )
         ),
@@ -156,7 +159,7 @@ let package = Package(
                     "ApusConfiguration", "Backends", "Base", "Certificates", "Cluster", "Control", "Cryptography",
                     "Discovery", "EventLoops", "Files", "Gossip", "Health", "HTTPWire", "Kubernetes", "Logs", "Proxy",
                     "Rollouts", "Routing",
-                    "Sharing", "Statistics", "Systemd",
+                    "SharedTables", "Statistics", "Systemd",
                 ],
                 and: nio + logging + lifecycle
             )
@@ -173,7 +176,7 @@ let package = Package(
             name: "apus",
             dependencies: modules(
                 [
-                    "Access", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
+                    "Auth", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
                     "Node", "Rollouts",
                     "Statistics", "Terminal",
                 ],
@@ -201,12 +204,12 @@ let package = Package(
         .testTarget(name: "HealthTests", dependencies: ["Base", "Health"]),
         .testTarget(name: "TracingTests", dependencies: ["TestSupport", "Tracing"]),
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
-        .testTarget(name: "SharingTests", dependencies: ["Base", "Sharing", "Statistics"]),
+        .testTarget(name: "SharedTablesTests", dependencies: ["Base", "SharedTables", "Statistics"]),
         .testTarget(name: "RolloutsTests", dependencies: ["ApusConfiguration", "Base", "Rollouts", "Statistics"]),
         .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "TestSupport"]),
         .testTarget(
-            name: "AccessTests",
-            dependencies: ["Access", "ApusConfiguration", "Base", "Cryptography", "HTTPWire", "Statistics"]
+            name: "AuthTests",
+            dependencies: ["Auth", "ApusConfiguration", "Base", "Cryptography", "HTTPWire", "Statistics"]
         ),
         .testTarget(
             name: "GossipTests",
@@ -252,7 +255,9 @@ let package = Package(
         ),
         .testTarget(
             name: "RoutingTests",
-            dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "Sharing", "TestSupport"]
+            dependencies: [
+                "ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "SharedTables", "TestSupport",
+            ]
         ),
         .testTarget(
             name: "BackendsTests",
@@ -293,7 +298,7 @@ let package = Package(
             name: "NodeTests",
             dependencies: modules(
                 [
-                    "Access", "ApusConfiguration", "Base", "Cryptography", "EventLoops", "Harness", "Node", "Proxy",
+                    "Auth", "ApusConfiguration", "Base", "Cryptography", "EventLoops", "Harness", "Node", "Proxy",
                     "Routing", "Statistics", "Systemd", "TestSupport",
                 ],
                 and: nio
@@ -327,8 +332,8 @@ let package = Package(
         .testTarget(
             name: "Fuzz",
             dependencies: [
-                "Access", "ApusConfiguration", "Base", "Certificates", "Cluster", "Cryptography", "Gossip", "HTTPWire",
-                "Import", "Kubernetes", "Rollouts", "Routing", "Sharing", "Statistics", "TestSupport",
+                "Auth", "ApusConfiguration", "Base", "Certificates", "Cluster", "Cryptography", "Gossip", "HTTPWire",
+                "Import", "Kubernetes", "Rollouts", "Routing", "SharedTables", "Statistics", "TestSupport",
             ]
         ),
     ],
@@ -397,7 +402,7 @@ if isOn("APUS_STATIC") {
         )
     }
     // These modules handle no requests. Optimizing them for size compiles about a quarter faster.
-    let controlPlane = ["Control", "Demo", "Discovery", "Kubernetes", "Node", "Page", "Rollouts"]
+    let controlPlane = ["Control", "Demo", "Discovery", "Kubernetes", "Node", "Dashboard", "Rollouts"]
     for target in swiftTargets where controlPlane.contains(target.name) {
         target.swiftSettings?.append(.unsafeFlags(["-Osize"], .when(configuration: .release)))
     }

@@ -45,7 +45,9 @@ extension PickTable {
     }
 
     /// Rendezvous hashing over all backends that can take the request; `index` returns the backend for a position in `names`.
-    func acquireByRendezvous(key: RendezvousTable.Key, names: [UInt64], tried: TriedIndices, index: (Int) -> Int) -> PickResult {
+    func acquireByRendezvous(key: RendezvousTable.Key, names: [UInt64], tried: TriedIndices, index: (Int) -> Int)
+        -> PickResult
+    {
         while true {
             var best: Int?
             var bestScore = Float.infinity

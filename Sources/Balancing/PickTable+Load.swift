@@ -39,7 +39,9 @@ extension PickTable {
     ///
     /// The turns of a backend that cannot take the request are skipped; the others keep theirs.
     @inline(__always)
-    private func acquireRoundRobin(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireRoundRobin(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
+        -> Int?
+    {
         guard let turns = tier.schedule?.turns, !turns.isEmpty else { return nil }
         for _ in 0..<Self.attemptsMax {
             let turn = cursor.next(tier.isFar ? .far : .near) % UInt64(turns.count)
@@ -53,10 +55,12 @@ extension PickTable {
     ///
     /// The second wins only if it is less loaded both before and after taking the request. So while little is in flight the first
     /// draw counts, and the proportions are exactly those of the weights: one more request at a heavy backend is no reason to
-    /// choose a light one. With a ``TargetBoard`` the loads are those of all nodes, as far as known. Two random draws differ from
+    /// choose a light one. With a ``SharedTargets`` the loads are those of all nodes, as far as known. Two random draws differ from
     /// node to node, so outdated counts do not send all nodes to the same backend.
     @inline(__always)
-    private func acquireBestOfTwo(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireBestOfTwo(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
+        -> Int?
+    {
         guard let table = tier.aliasTable, !table.isEmpty else { return nil }
         for _ in 0..<Self.attemptsMax {
             let first = table.draw(random.next())
@@ -90,14 +94,18 @@ extension PickTable {
     ///
     /// The other algorithms of this file fall back to it when their own candidates run out, since it sees every backend.
     @inline(__always)
-    private func acquireLeastLoaded(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireLeastLoaded(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
+        -> Int?
+    {
         guard let reader else { return acquireByLocalCounts(from: tier, random: &random, tried: tried) }
         return acquireByTarget(reader, from: tier, random: &random, tried: tried)
     }
 
     /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
     @inline(__always)
-    private func acquireByLocalCounts(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireByLocalCounts(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
+        -> Int?
+    {
         // Another event loop may take a backend's last free slot between the scan and the acquire. The next scan then
         // sees the new count.
         while let position = tier.usable.leastLoaded(random: &random, tried: tried) {
@@ -110,7 +118,9 @@ extension PickTable {
     /// Least connections with dynamic limits.
     ///
     /// Scans one backend at a time, since the vectors hold only the fixed limits.
-    private func acquireWithinLimits(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    private func acquireWithinLimits(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices)
+        -> Int?
+    {
         while true {
             var (least, chosen, ties) = (Float.infinity, -1, 1)
             for position in tier.usable.slots.indices {

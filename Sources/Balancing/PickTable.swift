@@ -123,7 +123,9 @@ package final class PickTable: Sendable {
         self.cursor = cursor ?? previous?.cursor ?? RoundRobinCursor()
         self.board = board
         loads = backends.map(\.load)
-        let slots = backends.map { BackendSlot($0, weight: algorithm.isHashBased ? Float($0.weight) : $0.effectiveWeight) }
+        let slots = backends.map {
+            BackendSlot($0, weight: algorithm.isHashBased ? Float($0.weight) : $0.effectiveWeight)
+        }
         self.slots = slots
         reciprocalWeights = backends.map { 1 / Float($0.weight) }
         let keepsSessions = backends.contains { $0.keepsSessions }
@@ -132,7 +134,14 @@ package final class PickTable: Sendable {
             ? backends.map { $0.keepsSessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
         let isNear = backends.map { algorithm.isHashBased || $0.isNear }
         near = ZoneTier(isFar: false, algorithm, backends, slots: slots, isIncluded: isNear, previous: previous?.near)
-        far = ZoneTier(isFar: true, algorithm, backends, slots: slots, isIncluded: isNear.map(!), previous: previous?.far)
+        far = ZoneTier(
+            isFar: true,
+            algorithm,
+            backends,
+            slots: slots,
+            isIncluded: isNear.map(!),
+            previous: previous?.far
+        )
         hasFar = far.usable.count > 0
         plan = ZonePlan(backends)
         tables = HashTables(algorithm, backends, previous: previous?.tables)

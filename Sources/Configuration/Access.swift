@@ -155,6 +155,8 @@ extension [Route] {
         let others = flatMap { route in
             if case .open(let names)? = route.authentication { names } else { [String]() }
         }
-        return Set((identityHeaders + others).map(Listener.normalizedHeaderName)).subtracting(Listener.unstrippedHeaders).sorted()
+        return Set((identityHeaders + others).map(Listener.normalizedHeaderName)).subtracting(
+            Listener.unstrippedHeaders
+        ).sorted()
     }
 }

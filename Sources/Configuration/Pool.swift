@@ -76,7 +76,7 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 100, the minimum recommended by RFC 9113 section 6.5.2.
         package var concurrentStreams = 100
-        /// The retry policy; nil, the default, uses ``Retries/defaults`` without a budget.
+        /// The retry policy; nil, the default, uses ``RetrySettings/defaults`` without a budget.
         @Boxed package var retries: RetrySettings?
         /// The maximum number of in-flight exchanges across all backends, 1 to 1,000,000; unlimited by default.
         package var maxConnections: Int?

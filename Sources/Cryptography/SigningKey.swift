@@ -37,7 +37,9 @@ package struct SigningKey: Sendable, Equatable {
     package func signature(of message: [UInt8]) -> [UInt8]? {
         guard let signed = GnuTLSPrivateKey(pem: pem)?.signature(of: message) else { return nil }
         var (r, s) = (gnutls_datum_t(), gnutls_datum_t())
-        guard GnuTLSBytes.withDatum(signed, { gnutls_decode_rs_value($0, &r, &s) }) == GNUTLS_E_SUCCESS else { return nil }
+        guard GnuTLSBytes.withDatum(signed, { gnutls_decode_rs_value($0, &r, &s) }) == GNUTLS_E_SUCCESS else {
+            return nil
+        }
         let halves = [r, s].map { Array(UnsafeBufferPointer(start: $0.data, count: Int($0.size))) }
         apus_gnutls_release(r)
         apus_gnutls_release(s)

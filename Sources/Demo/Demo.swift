@@ -94,7 +94,11 @@ package final class Demo {
             throw DemoError.notStarted("the cluster", log: nodes.map { files.log(of: $0.name) }.joined())
         }
         Console.print("cluster dashboard: \(dashboardURL)")
-        let load = try DemoLoadGenerator(shares: Self.shares, directory: files.directory, log: files.logFile(of: "load"))
+        let load = try DemoLoadGenerator(
+            shares: Self.shares,
+            directory: files.directory,
+            log: files.logFile(of: "load")
+        )
         self.load = load
         try sendLoadCommand(.ports(nodes.map(\.port)))
         start = .now

@@ -309,7 +309,14 @@ extension Discovery.StateMachine {
             pools = lists.files[path]?.pools
         case .remote(let listKey, let result, let interval, let fromPeers):
             let bounds = min(.seconds(1), interval)...interval
-            outcome = lists.remote.receive(result, or: fromPeers, for: listKey, at: now, jitter: jitter, interval: bounds)
+            outcome = lists.remote.receive(
+                result,
+                or: fromPeers,
+                for: listKey,
+                at: now,
+                jitter: jitter,
+                interval: bounds
+            )
             pools = lists.remote[listKey]?.pools
         case .family(let endpoint, let result):
             // Unreachable hosts are reported by health checks, not here.

@@ -119,7 +119,9 @@ package final class Discovery: Sendable {
     }
 
     /// A pool's backends without operator overrides, or nil for an unknown pool.
-    package func backendsWithoutOverrides(of pool: String) -> [Pool.Backend]? { state.withLock { $0.backendsWithoutOverrides(of: pool) } }
+    package func backendsWithoutOverrides(of pool: String) -> [Pool.Backend]? {
+        state.withLock { $0.backendsWithoutOverrides(of: pool) }
+    }
 
     /// Runs discovery until the task is cancelled.
     ///
@@ -173,7 +175,9 @@ package final class Discovery: Sendable {
     private func advance() {
         let (omitted, requests, paths) = state.withLock { state in
             let now = ContinuousClock.now
-            return (state.compose(at: now), state.begin(at: now, limit: Self.maxLookupsPerTick), state.beginFiles(at: now))
+            return (
+                state.compose(at: now), state.begin(at: now, limit: Self.maxLookupsPerTick), state.beginFiles(at: now)
+            )
         }
         for (pool, backends) in omitted {
             let names = backends.prefix(Self.maxLoggedBackends).joined(separator: "; ")

@@ -95,7 +95,9 @@ struct MediaTypes {
     func type(of path: [UInt8]) -> [UInt8] {
         let name = path[(path.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]
         guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return Self.unknown }
-        let fileExtension = name[(dot + 1)...].map { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0 }
+        let fileExtension = name[(dot + 1)...].map {
+            (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0
+        }
         return self.types[fileExtension] ?? Self.unknown
     }
 }

@@ -34,7 +34,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Parses the line at `base`; reads nothing at or beyond `end`.
-    static func parse(_ base: UnsafeRawPointer, to end: Int, from sender: MessageOrigin) throws(ParseInterruption) -> ChunkSizeLine {
+    static func parse(_ base: UnsafeRawPointer, to end: Int, from sender: MessageOrigin) throws(ParseInterruption)
+        -> ChunkSizeLine
+    {
         var offset = 0
         if sender == .backend { offset = try skipWhitespace(base, from: 0, to: end) }
         let start = offset
@@ -53,7 +55,12 @@ package struct ChunkSizeLine: Equatable, Sendable {
         if base[octet: offset] == Octet.carriageReturn, start == 0 {
             guard offset + 1 < end else { throw .incomplete }
             guard base[octet: offset + 1] == Octet.lineFeed else { throw .failed(.malformedSize) }
-            return ChunkSizeLine(size: size, length: offset + 2, isCanonical: !hasLeadingZeros, usedLenientParsing: false)
+            return ChunkSizeLine(
+                size: size,
+                length: offset + 2,
+                isCanonical: !hasLeadingZeros,
+                usedLenientParsing: false
+            )
         }
         let isPadded = start > 0 || ByteClass.isBlank(base[octet: offset])
         switch sender {
@@ -65,12 +72,19 @@ package struct ChunkSizeLine: Equatable, Sendable {
         case .backend:
             let lineFeed = try lenientLineEnd(base, from: offset, to: end)
             let isBare = base[octet: lineFeed - 1] != Octet.carriageReturn
-            return ChunkSizeLine(size: size, length: lineFeed + 1, isCanonical: false, usedLenientParsing: isPadded || isBare)
+            return ChunkSizeLine(
+                size: size,
+                length: lineFeed + 1,
+                isCanonical: false,
+                usedLenientParsing: isPadded || isBare
+            )
         }
     }
 
     /// The offset of the LF that ends a backend's size line, skipping extensions without validation.
-    private static func lenientLineEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func lenientLineEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
+        -> Int
+    {
         switch base[octet: start] {
         case Octet.space, Octet.tab, Octet.semicolon, Octet.carriageReturn, Octet.lineFeed: break
         default: throw .failed(.malformedSize)
@@ -84,7 +98,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
     /// The offset of the CR after `*( BWS ";" BWS token [ BWS "=" BWS ( token / quoted-string ) ] )`.
     ///
     /// Recipients must accept BWS (RFC 9110, section 5.6.3). Some senders also put it after a size without extensions.
-    private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
+        -> Int
+    {
         var offset = try skipWhitespace(base, from: start, to: end)
         if base[octet: offset] == Octet.carriageReturn { return offset }
         guard base[octet: offset] == Octet.semicolon else { throw .failed(.malformedSize) }
@@ -109,7 +125,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after any spaces and tabs; always less than `end`.
-    private static func skipWhitespace(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func skipWhitespace(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
+        -> Int
+    {
         var offset = start
         while offset < end, ByteClass.isBlank(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }
@@ -117,7 +135,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after a non-empty token; always less than `end`.
-    private static func tokenEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func tokenEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
+        -> Int
+    {
         var offset = start
         while offset < end, ByteClass.isToken(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }
@@ -126,7 +146,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after a quoted string; always less than `end`.
-    private static func quotedEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
+    private static func quotedEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
+        -> Int
+    {
         var offset = start
         while offset < end, base[octet: offset] != Octet.quote {
             let byte = base[octet: offset]

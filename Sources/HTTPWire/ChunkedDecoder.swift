@@ -113,7 +113,9 @@ package struct ChunkedDecoder: Sendable {
     ///
     /// The caller consumes the event's byte count and calls again with the rest. `hopNames` lists hop-by-hop trailers
     /// to drop, such as those named in the Connection header (RFC 9110, section 7.6.1).
-    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopNames: HeaderNameSet = HeaderNameSet()) -> ChunkedEvent {
+    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopNames: HeaderNameSet = HeaderNameSet())
+        -> ChunkedEvent
+    {
         if case .ended = state { return .end(0) }
         guard let base = bytes.baseAddress, bytes.count > 0 else { return .needMore }
         switch state {

@@ -2,7 +2,7 @@
 extension HeadParser {
     /// Parses a request head at the start of `bytes`, skipping leading empty lines.
     ///
-    /// After `.incomplete`, call again with more bytes appended; see `HeadProgress`. `request` and the headers are
+    /// After `.incomplete`, call again with more bytes appended; see `HeadScanProgress`. `request` and the headers are
     /// valid only after `.complete`.
     package func parseRequest(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
@@ -39,7 +39,9 @@ extension HeadParser {
 
     /// Derives the host, framing and keep-alive state from the parsed headers.
     @inline(__always)
-    private func finish(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
+    private func finish(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
+        throws(HeadParseInterruption)
+    {
         let isHTTP11 = head.minorVersion != 0
         try finishHost(&head, summary, base)
         if summary.transferCodings > 0 {
@@ -59,7 +61,9 @@ extension HeadParser {
     ///
     /// An absolute-form authority overrides it (RFC 9112, section 3.2.2).
     @inline(__always)
-    private func finishHost(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
+    private func finishHost(_ head: inout RequestHead, _ summary: HeaderSummary, _ base: UnsafeRawPointer)
+        throws(HeadParseInterruption)
+    {
         guard summary.hostIndex >= 0 else {
             if head.minorVersion != 0 { throw .failed(.missingHost) }
             return

@@ -4,7 +4,7 @@ extension HeadParser {
     ///
     /// `requestMethod` determines whether a body follows.
     ///
-    /// After `.incomplete`, call again with more bytes appended; see `HeadProgress`. `response` and the headers are
+    /// After `.incomplete`, call again with more bytes appended; see `HeadScanProgress`. `response` and the headers are
     /// valid only after `.complete`. Each interim (1xx) response is a separate head.
     package func parseResponse(
         _ bytes: UnsafeRawBufferPointer,
@@ -62,7 +62,9 @@ extension HeadParser {
 
     /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
-    private func finish(_ head: inout ResponseHead, _ summary: HeaderSummary, _ method: Method) throws(HeadParseInterruption) {
+    private func finish(_ head: inout ResponseHead, _ summary: HeaderSummary, _ method: Method)
+        throws(HeadParseInterruption)
+    {
         let isHTTP11 = head.minorVersion != 0
         if summary.transferCodings > 0 { try checkTransferEncoding(summary, isHTTP11: isHTTP11) }
         if method == .head || head.status < 200 || head.status == 204 || head.status == 304 {

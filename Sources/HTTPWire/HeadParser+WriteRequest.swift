@@ -95,7 +95,10 @@ extension HeadParser {
         _ rewrite: RequestRewrite,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        precondition(target.count >= rewrittenRequestSizeMax(rewrite) && bytes.count >= headLength, "no room for the head")
+        precondition(
+            target.count >= rewrittenRequestSizeMax(rewrite) && bytes.count >= headLength,
+            "no room for the head"
+        )
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
         let head = results.pointee.request
         let summary = results.pointee.summary
@@ -233,7 +236,9 @@ extension HeadParser {
             writer.write(rewrite.peerAddress)
             writer.write("\r\n")
         }
-        if !rewrite.client.trustedHeaders.isEmpty, !dropped.contains(.forwarded) { writeForwarded(&writer, base, rewrite) }
+        if !rewrite.client.trustedHeaders.isEmpty, !dropped.contains(.forwarded) {
+            writeForwarded(&writer, base, rewrite)
+        }
         func isMissing(_ header: KnownHeader) -> Bool {
             !dropped.contains(header) && !(rewrite.client.trusts(header) && has(header))
         }

@@ -1,7 +1,7 @@
 /// Computes how much of its weight a backend gets while it warms up, as Envoy's slow start with an aggression of 1.
 ///
 /// The share grows in proportion to the time since the backend came up, from a tenth to the whole. That time is the same on all
-/// nodes of the cluster (``ClusterVerdict/upSince``), so all give the backend the same share at the same time. Otherwise a node
+/// nodes of the cluster (``ClusterHealthState/upSince``), so all give the backend the same share at the same time. Otherwise a node
 /// that learned of it late, or joined, would send more or less than the others.
 package struct SlowStartRamp: Sendable, Equatable {
     /// The smallest share: enough work to warm up a backend, and to notice if it fails.

@@ -31,7 +31,9 @@ package final class IngressController: Sendable {
             apply: @escaping @Sendable (SourceState) async -> Bool,
             diagnostics: @escaping @Sendable () -> [FragmentError]
         ) {
-            (self.name, self.fileConfiguration, self.supply, self.apply, self.diagnostics) = (name, fileConfiguration, supply, apply, diagnostics)
+            (self.name, self.fileConfiguration, self.supply, self.apply, self.diagnostics) = (
+                name, fileConfiguration, supply, apply, diagnostics
+            )
         }
     }
 
@@ -235,7 +237,12 @@ package final class IngressController: Sendable {
         while await Self.sleep(.seconds(1)) {
             guard store.isLive(kinds), case (let served?, let writes) = state.withLock({ ($0.served, $0.writes) })
             else { continue }
-            let due = reporter.dueReports(served: Array(served), writes: writes, diagnostics: node.diagnostics(), in: store.objects)
+            let due = reporter.dueReports(
+                served: Array(served),
+                writes: writes,
+                diagnostics: node.diagnostics(),
+                in: store.objects
+            )
             guard !due.isEmpty else { continue }
             // The in-sync member with the lowest name writes. Two writers during a partition are harmless.
             guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
@@ -275,7 +282,9 @@ extension IngressController {
     }
 
     private func members(_ node: NodeCallbacks) async -> [String: Freshness] {
-        await node.queryMembers?(Array(Self.queryPrefix.utf8), nil).compactMapValues { $0.first.flatMap(Freshness.init) } ?? [:]
+        await node.queryMembers?(Array(Self.queryPrefix.utf8), nil).compactMapValues {
+            $0.first.flatMap(Freshness.init)
+        } ?? [:]
     }
 
     /// Copies objects from another member while the API server is unavailable, at startup or to this node alone.

@@ -80,7 +80,9 @@ package final class NodeLog: Sendable {
             let kept = former?.server == server ? former?.output : nil
             let output =
                 kept
-                ?? LogOutput(destination, bytesMax: Self.bytesMax, counts: self.counts) { Self.gapNotice($0, as: .syslog) }
+                ?? LogOutput(destination, bytesMax: Self.bytesMax, counts: self.counts) {
+                    Self.gapNotice($0, as: .syslog)
+                }
             return Syslog(server: server, output: output, lineMax: destination.lineMax(messageMax))
         }
         // Messages queued for the former server are still sent.

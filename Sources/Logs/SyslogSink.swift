@@ -31,7 +31,8 @@ final class SyslogSink: LogSink {
         self.lookup =
             switch server.address {
             case .unix: nil
-            case .udp(let host, let port), .tcp(let host, let port): SyslogHostResolver(host, port: port, known: addresses)
+            case .udp(let host, let port), .tcp(let host, let port):
+                SyslogHostResolver(host, port: port, known: addresses)
             }
     }
 
@@ -128,7 +129,8 @@ final class SyslogSink: LogSink {
         guard end > 0 else { return .wrote(length) }
         while true {
             let line = bytes[..<end]
-            let result = self.isStream ? self.sendOverTCP(line, length: length) : self.sendDatagram(line, length: length)
+            let result =
+                self.isStream ? self.sendOverTCP(line, length: length) : self.sendDatagram(line, length: length)
             guard case .failed(let code) = result else { return result }
             self.skipAddress()
             guard self.openNext() == 0 else { return .failed(code) }

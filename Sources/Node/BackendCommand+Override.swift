@@ -25,6 +25,7 @@ extension BackendCommand {
     /// backend, even if its pool uses discovery.
     func expiry(now: UInt64, origin: BackendOrigin) -> UInt64? {
         if let expires = self.expires { return now &+ UInt64(max(0, min(expires / .milliseconds(1), 1e15))) }
-        return self.value != nil && (self.survivesRemoval || origin == .alongsideLists) ? BackendOverride.permanentExpiry(from: now) : nil
+        return self.value != nil && (self.survivesRemoval || origin == .alongsideLists)
+            ? BackendOverride.permanentExpiry(from: now) : nil
     }
 }

@@ -47,12 +47,15 @@ extension Node {
             regex: { self.validateRegularExpression($0) },
             isUsable: { self.validateFile(.suppliedCertificate($0), isStrict: false).allSatisfy(\.isWarning) }
         )
-        return configuration.kubernetes.map { IngressController($0, server: self.kubernetesClient(of: $0), checks: checks) }
+        return configuration.kubernetes.map {
+            IngressController($0, server: self.kubernetesClient(of: $0), checks: checks)
+        }
     }
 
     package static func kubernetesClient(of source: KubernetesSource) -> KubernetesClient {
         let client = ConfigurationSourceClient(trusting: source.caFile)
-        return KubernetesClient(source, variable: { getenv($0).map { String(cString: $0) } }) { apiRequest throws(APIFailure) in
+        return KubernetesClient(source, variable: { getenv($0).map { String(cString: $0) } }) {
+            apiRequest throws(APIFailure) in
             guard let address = HTTPURL(apiRequest.url) else { throw APIFailure("has an invalid URL") }
             let request = HTTPClient.Request(
                 method: apiRequest.method,

@@ -139,7 +139,9 @@ extension Node {
     }
 
     /// Creates the service that publishes the node's readiness to the cluster.
-    static func readinessPublisher(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness) -> any Service {
+    static func readinessPublisher(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness)
+        -> any Service
+    {
         ReadinessPublisher(cluster: cluster, readiness: readiness, info: self.facts(part))
     }
 

@@ -276,7 +276,9 @@ package final class Node: Sendable {
     ) throws -> HealthServer? {
         guard let health else { return nil }
         let sockets = inherited.filter { $0.kind == .stream && $0.name == health.socket }.map(\.descriptor)
-        guard !sockets.isEmpty || health.address != nil else { throw MissingHealthSocketError(name: health.socket ?? "") }
+        guard !sockets.isEmpty || health.address != nil else {
+            throw MissingHealthSocketError(name: health.socket ?? "")
+        }
         return HealthServer(
             endpoint: health.address ?? .ip("0.0.0.0", port: 0),
             inherited: sockets,

@@ -56,7 +56,9 @@ struct ProxyService: Service {
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshCertificates() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.reloadAuthFiles() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshMaps() } }
-            group.addTask { await self.every(Self.certificateInterval, immediately: true) { await self.proxy.fetchKeys() } }
+            group.addTask {
+                await self.every(Self.certificateInterval, immediately: true) { await self.proxy.fetchKeys() }
+            }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
             // Wait for the first task to end: by graceful shutdown, cancellation after another service failed, or an

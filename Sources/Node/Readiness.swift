@@ -92,7 +92,9 @@ final class Readiness: Sendable {
     ///
     /// Once it has, this check keeps passing.
     func sharedConfiguration(isServed: Bool, _ detail: String) {
-        self.state.withLockedValue { $0.rolloutCheck = .init(ok: isServed || $0.rolloutCheck?.ok == true, detail: detail) }
+        self.state.withLockedValue {
+            $0.rolloutCheck = .init(ok: isServed || $0.rolloutCheck?.ok == true, detail: detail)
+        }
     }
 
     /// Records that all listeners are bound but not yet accepting.

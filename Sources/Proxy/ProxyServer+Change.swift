@@ -13,7 +13,8 @@ extension ProxyServer {
     /// - Parameter pools: The updated pools. Any that differ in more than their backends are ignored.
     package func updateBackends(_ pools: [Pool]) async {
         let changed = self.state.withLockedValue { state in
-            state.isShutDown ? [] : pools.compactMap { pool in state.updateBackends(pool).map { (supervisor: $0, pool: pool) } }
+            state.isShutDown
+                ? [] : pools.compactMap { pool in state.updateBackends(pool).map { (supervisor: $0, pool: pool) } }
         }
         guard !changed.isEmpty else { return }
         // The control loop runs until the node has ended.

@@ -60,7 +60,9 @@ extension ProxyServer {
         let supervisors = try await self.supervisors(for: affected, keys: keys, secured: secured, previous: previous)
         let patch = ListPatch(count: configuration.pools.count, indices: previous.indices, elements: supervisors)
         let changes = zip(supervisors, affected.pools).compactMap { supervisor, pool in
-            previous.pool(of: supervisor).flatMap { $0 == pool ? nil : BackendListChange(supervisor, from: $0, to: pool) }
+            previous.pool(of: supervisor).flatMap {
+                $0 == pool ? nil : BackendListChange(supervisor, from: $0, to: pool)
+            }
         }
         let new = supervisors.filter { previous.pool(of: $0) == nil }
         let replaced = previous.supervisors(except: supervisors)
@@ -71,10 +73,14 @@ extension ProxyServer {
         try await self.controlLoop.submit {
             for supervisor in new {
                 // This node checks the backends itself until other members report their results.
-                if !supervisor.shared.canServe { supervisor.checkingMembers = [self.supervisorFactory.environment.nodeName] }
+                if !supervisor.shared.canServe {
+                    supervisor.checkingMembers = [self.supervisorFactory.environment.nodeName]
+                }
                 supervisor.start()
             }
-            for change in changes where change.hasHealthCheck { self.cluster.change(change.supervisor, to: change.transitionalBackends) }
+            for change in changes where change.hasHealthCheck {
+                self.cluster.change(change.supervisor, to: change.transitionalBackends)
+            }
         }.get()
         if cause == .file {
             await self.awaitFirstHealthChecks { new.allSatisfy(\.shared.canServe) && changes.allSatisfy(\.canServe) }

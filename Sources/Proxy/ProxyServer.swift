@@ -48,7 +48,7 @@ package final class ProxyServer: Sendable {
     let maps = MapLoader()
     /// The certificates obtained through ACME.
     package let issued = IssuedCertificates()
-    /// The node's ID in ``LoopMark``.
+    /// The node's ID in ``CDNLoopToken``.
     ///
     /// It is random because node names may repeat across clusters.
     let loopIdentity = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"

@@ -56,7 +56,9 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     package init(path: String, in environment: any ConfigurationEnvironment) throws(BundleError) {
         let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
         // Each pending file has the location that references it, and whether it is itself configuration.
-        var waiting: [(path: String, place: String, isYAML: Bool)] = [(String(path.dropFirst(directory.count)), "", true)]
+        var waiting: [(path: String, place: String, isYAML: Bool)] = [
+            (String(path.dropFirst(directory.count)), "", true)
+        ]
         while let (written, location, isYAML) = waiting.popLast() {
             guard let name = SharedFragment.normalizedPath(written) else {
                 throw BundleError(message: "\(location)\(written) is outside the directory of \(path); move it there")
@@ -81,7 +83,9 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
                         "\(location)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"
                 )
             }
-            guard isYAML, let document = try? YAMLDocument.read(files[files.count - 1].bytes, file: name) else { continue }
+            guard isYAML, let document = try? YAMLDocument.read(files[files.count - 1].bytes, file: name) else {
+                continue
+            }
             let own = name.lastIndex(of: "/").map { String(name[...$0]) } ?? ""
             for (values, isInclude) in [(document["include"]?.texts ?? [], true), (document.referencedFiles, false)] {
                 for (text, line) in values where !text.hasPrefix("/") && !text.contains("${") {
@@ -129,7 +133,8 @@ extension YAMLDocument {
         let listeners = self["listeners"]?.children ?? []
         let routes = listeners.flatMap { $0["routes"].map { [$0] + $0.children } ?? [] }
         let pages = (listeners + routes).compactMap { $0["error_pages"] }.flatMap(\.children)
-        let tables = (self["maps"]?.children ?? []).flatMap { map in ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
+        let tables = (self["maps"]?.children ?? []).flatMap { map in
+            ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
         }
         // A table that is not a string has inline entries instead of a file.
         return (pages + tables.filter(\.children.isEmpty)).flatMap(\.texts)

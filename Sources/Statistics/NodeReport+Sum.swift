@@ -56,7 +56,8 @@ extension PoolReport {
             if let sessions = new.sessions { own.sessions = own.sessions?.merged(with: sessions) ?? sessions }
             own.lastSuccess = [own.lastSuccess, new.lastSuccess].compactMap(\.self).max()
             guard own.state != new.state else { return }
-            own.differingStates = (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.down?.reason)]
+            own.differingStates =
+                (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.down?.reason)]
         }
     }
 }

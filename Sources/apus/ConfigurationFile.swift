@@ -61,7 +61,9 @@ struct ConfigurationFile: ParsableArguments {
             switch error {
             case .directory:
                 let name = path.hasSuffix("/") ? path : path + "/"
-                throw InvalidConfigurationError(["\(path):1:1: error: is a directory; name a file, such as \(name)apus.yaml"])
+                throw InvalidConfigurationError([
+                    "\(path):1:1: error: is a directory; name a file, such as \(name)apus.yaml"
+                ])
             case .failure(let reason):
                 throw InvalidConfigurationError(["\(path):1:1: error: cannot be read: \(reason)"])
             }
@@ -78,14 +80,18 @@ struct ConfigurationFile: ParsableArguments {
                 warn: { warn($0.description) }
             )
         } catch {
-            throw InvalidConfigurationError(self.otherProxyHint(bytes, path).map { [$0] } ?? error.errors.map(\.description))
+            throw InvalidConfigurationError(
+                self.otherProxyHint(bytes, path).map { [$0] } ?? error.errors.map(\.description)
+            )
         }
     }
 
     /// Returns an error that suggests `apus import` if the file is another proxy's configuration.
     private static func otherProxyHint(_ bytes: [UInt8], _ path: String) -> String? {
         let text = YAMLDocument.text(of: bytes)
-        guard let product = SourceProduct.detect(text), product != .envoy || text.contains("static_resources") else { return nil }
+        guard let product = SourceProduct.detect(text), product != .envoy || text.contains("static_resources") else {
+            return nil
+        }
         return "\(path):1:1: error: is for \(product.rawValue), not for Apus; "
             + "`apus import \(path) >apus.yaml` converts it"
     }

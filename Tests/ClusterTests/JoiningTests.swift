@@ -44,7 +44,9 @@ struct JoiningTests {
                 try await node.observed.until { told in
                     told.loads[two.identity]?.contains { $0.counts.first?.inFlight == 5 } ?? false
                 }
-                try await node.observed.until { $0.healthReports[two.identity]?.contains { $0.key == key && $0.isUp } ?? false }
+                try await node.observed.until {
+                    $0.healthReports[two.identity]?.contains { $0.key == key && $0.isUp } ?? false
+                }
             }
             let member = await one.service.report().members.first { $0.identity.name == "two" }
             #expect(member?.inFlight == 5 && member?.connections == 9 && member?.accepted == 11)
@@ -83,7 +85,8 @@ struct JoiningTests {
                 }
                 two.service.healthReportsChanged()
                 try await one.observed.until { told in
-                    told.healthReports[two.identity]?.contains { $0.isUp == (streak != 2) && $0.streak == streak } ?? false
+                    told.healthReports[two.identity]?.contains { $0.isUp == (streak != 2) && $0.streak == streak }
+                        ?? false
                 }
             }
         }

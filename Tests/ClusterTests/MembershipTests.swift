@@ -95,9 +95,13 @@ struct MembershipTests {
         try await two.start()
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
-            two.service.setMetadata(MemberMetadata(host: "host", zone: "here", version: "1", isReady: true, isDraining: true))
+            two.service.setMetadata(
+                MemberMetadata(host: "host", zone: "here", version: "1", isReady: true, isDraining: true)
+            )
             try await one.observed.until { told in
-                told.view?.members.contains { $0.identity.name == "two" && $0.metadata.isReady && $0.metadata.isDraining }
+                told.view?.members.contains {
+                    $0.identity.name == "two" && $0.metadata.isReady && $0.metadata.isDraining
+                }
                     ?? false
             }
         }

@@ -45,7 +45,9 @@ struct OperatorTests {
         let three = try TestNode("three", seeds: [seed], security: security)
         try await three.start()
         try await withNodes([one, two]) {
-            try await one.observed.until { $0.view?.live.count == 3 && $0.view?.commonProtocol == GossipProtocol.current }
+            try await one.observed.until {
+                $0.view?.live.count == 3 && $0.view?.commonProtocol == GossipProtocol.current
+            }
             let long = [UInt8](repeating: 65, count: 1_000_000)
             #expect(
                 await one.service.queryPeers(long) == [
@@ -53,10 +55,16 @@ struct OperatorTests {
                     PeerQueryReply(member: "two", outcome: .responded(long + Array("two".utf8))),
                 ]
             )
-            #expect(await one.service.queryPeers([], of: ["two"]) == [PeerQueryReply(member: "two", outcome: .noResponse)])
+            #expect(
+                await one.service.queryPeers([], of: ["two"]) == [PeerQueryReply(member: "two", outcome: .noResponse)]
+            )
             // The killed node still counts as a member but does not respond.
             try await three.kill()
-            #expect(await one.service.queryPeers([66], of: ["three"]) == [PeerQueryReply(member: "three", outcome: .noResponse)])
+            #expect(
+                await one.service.queryPeers([66], of: ["three"]) == [
+                    PeerQueryReply(member: "three", outcome: .noResponse)
+                ]
+            )
         }
     }
 
@@ -68,7 +76,9 @@ struct OperatorTests {
         let two = try TestNode("two", seeds: [seed])
         try await two.start()
         try await withNodes([one, two]) {
-            try await one.observed.until { $0.view?.live.count == 2 && $0.view?.commonProtocol == GossipProtocol.current }
+            try await one.observed.until {
+                $0.view?.live.count == 2 && $0.view?.commonProtocol == GossipProtocol.current
+            }
             async let first = one.service.surveyConnectivity()
             async let second = one.service.surveyConnectivity()
             for findings in await [first, second] {

@@ -13,7 +13,13 @@ import Testing
     func newKeyIsClosed() throws {
         let report = ValidationReport(forFragment: "container a")
         let tree = try #require(YAMLReader.tree(of: "{algorithm: maglev, plugin: a}", report: report))
-        let pool = ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report, schemaPath: "pools")
+        let pool = ConfigurationValue(
+            value: tree.value,
+            location: tree.location,
+            path: "",
+            report: report,
+            schemaPath: "pools"
+        )
         _ = Section(pool, keys: ["algorithm", "plugin"])
         #expect(report.errors.map(\.path) == ["plugin"])
     }

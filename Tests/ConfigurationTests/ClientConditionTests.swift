@@ -31,7 +31,9 @@ import Testing
         ]
         for (text, errorCase) in errorCases {
             #expect(
-                failures(of: Sample.routes("- {match: {client: \(text)}, pool: api}")).contains("apus.yaml:\(errorCase)")
+                failures(of: Sample.routes("- {match: {client: \(text)}, pool: api}")).contains(
+                    "apus.yaml:\(errorCase)"
+                )
             )
         }
     }

@@ -34,7 +34,14 @@ import Testing
 
     @Test func stickyCookieHasDefaults() throws {
         let sticky = try load(Sample.pool("sticky: {cookie: {}}")).pools[0].sticky
-        let cookie = StickySettings.Cookie(name: "apus-api", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
+        let cookie = StickySettings.Cookie(
+            name: "apus-api",
+            ttl: nil,
+            secure: .auto,
+            sameSite: .lax,
+            path: "/",
+            domain: nil
+        )
         #expect(sticky == StickySettings(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(300)))
     }
 

@@ -40,7 +40,10 @@ import Testing
             #"maps.a.key: must be a template with a variable, such as "${host}", got host; write "${host}""#
         ),
         (#"a: {key: "${host}"}"#, "maps.a: needs entries: one or several of exact, hosts, networks, prefix, regex"),
-        (#"a: {key: "${host}", exact: {a: "${1}"}}"#, "maps.a.exact.a: ${1} is available only in regex values; remove it"),
+        (
+            #"a: {key: "${host}", exact: {a: "${1}"}}"#,
+            "maps.a.exact.a: ${1} is available only in regex values; remove it"
+        ),
         (#"a: {key: "${map:other}", exact: {a: b}}"#, #"maps.a.key: no map is named "other"; maps are a"#),
         (
             #"a: {key: "${map:a}", exact: {a: b}}"#,

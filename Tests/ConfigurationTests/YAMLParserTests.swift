@@ -92,7 +92,8 @@ extension YAMLEvent.Kind {
         case .documentStart: "document"
         case .documentEnd: "end of document"
         case .alias(let name): "*\(name)"
-        case .scalar(let text, let isPlain, let properties): "\(properties.summary)\(isPlain ? "plain" : "quoted") \(text)"
+        case .scalar(let text, let isPlain, let properties):
+            "\(properties.summary)\(isPlain ? "plain" : "quoted") \(text)"
         case .sequenceStart(let properties): "\(properties.summary)sequence"
         case .sequenceEnd: "end of sequence"
         case .mappingStart(let properties): "\(properties.summary)mapping"

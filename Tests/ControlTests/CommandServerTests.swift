@@ -158,7 +158,8 @@ struct CommandServerTests {
     @Test(
         "each rejected outcome maps to its HTTP status",
         arguments: [
-            (.notFound("gone"), 404, "gone"), (.conflict("the node is shutting down"), 409, "the node is shutting down"),
+            (.notFound("gone"), 404, "gone"),
+            (.conflict("the node is shutting down"), 409, "the node is shutting down"),
             (.unavailable("too many"), 503, "too many"), (.unsupported, 503, "this node does not accept commands"),
         ] as [(CommandOutcome, Int, String)]
     )
@@ -188,7 +189,9 @@ struct CommandServerTests {
         for response in responses {
             #expect(response.hasPrefix("HTTP/1.1 415 Unsupported Media Type\r\n"))
             #expect(
-                response.hasSuffix(#"{"error":{"message":"a command must have Content-Type: application/json"}}"# + "\n")
+                response.hasSuffix(
+                    #"{"error":{"message":"a command must have Content-Type: application/json"}}"# + "\n"
+                )
             )
         }
         #expect(commands.given.isEmpty && commands.drained.isEmpty)
@@ -251,7 +254,10 @@ struct CommandServerTests {
         }
     }
 
-    @Test("paths similar to command paths get 404", arguments: ["/v1/pools/api", "/v1/pools/api/backends/", "/v1/nodes"])
+    @Test(
+        "paths similar to command paths get 404",
+        arguments: ["/v1/pools/api", "/v1/pools/api/backends/", "/v1/nodes"]
+    )
     func noSuchPath(path: String) async throws {
         let response = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, "{}", $0) }
         #expect(response.hasPrefix("HTTP/1.1 404 Not Found\r\n"))

@@ -37,7 +37,10 @@ struct ReloadServerTests {
 
     @Test("a rejected reload is a 422 with a JSON body")
     func rejection() async throws {
-        let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { .rejected(["one", "two"]) }))
+        let admin = ServerHarness.admin(
+            ServerHarness.loopback,
+            Fixtures.sources(reload: { .rejected(["one", "two"]) })
+        )
         let response = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(""), with: $0) }
         #expect(response.hasPrefix("HTTP/1.1 422 "))
         let message = #""message":"the configuration was rejected; nothing has changed""#

@@ -39,8 +39,7 @@ enum ServerHarness {
         )
     }
 
-    static func health(_ endpoint: Endpoint = loopback, _ sources: AdminHandlers = Fixtures.sources()) -> HealthServer
-    {
+    static func health(_ endpoint: Endpoint = loopback, _ sources: AdminHandlers = Fixtures.sources()) -> HealthServer {
         HealthServer(
             endpoint: endpoint,
             sources: sources,

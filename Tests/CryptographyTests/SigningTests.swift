@@ -33,7 +33,9 @@ import Testing
     @Test func certificate_fields_round_trip() throws {
         let (key, other) = (try #require(SigningKey.generate()), try #require(SigningKey.generate()))
         let names: [CertificateName] = ["a.example", .address([203, 0, 113, 7]), "*.b.example"]
-        let pem = try #require(SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_800_086_400))
+        let pem = try #require(
+            SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_800_086_400)
+        )
         let metadata = try #require(CertificateMetadata(pem: pem, key: key))
         #expect(metadata.names == names)
         #expect(metadata.notBefore == 1_800_000_000)

@@ -10,7 +10,9 @@ struct DemoSummaryTests {
         standalone: .init(seconds: 5, responses: 1_990, maxOverMean: nil, p50: 50_000, p99: 412_000)
     )
 
-    private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = []) -> [String] {
+    private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = [])
+        -> [String]
+    {
         var load = LoadResults()
         load.responses = [0, 12_340, 0, 0, 5]
         load.lostToKill = 7
@@ -72,7 +74,9 @@ struct DemoSummaryTests {
     func numbers() {
         #expect(DemoNumberFormat.wholeMilliseconds(.microseconds(1_068_400)) == "1,068 ms")
         #expect(DemoNumberFormat.seconds(.milliseconds(1_460)) == "1.5 s")
-        #expect(DemoNumberFormat.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms")
+        #expect(
+            DemoNumberFormat.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms"
+        )
         #expect(DemoNumberFormat.outcome(nil, "applied on all three") == "not applied on all three in time")
     }
 }

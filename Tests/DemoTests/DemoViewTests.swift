@@ -58,7 +58,8 @@ struct DemoViewTests {
         )
     }
 
-    private func lines(_ now: DemoView.Snapshot, before: DemoView.Snapshot? = nil, story: [String] = []) -> [ScreenLine] {
+    private func lines(_ now: DemoView.Snapshot, before: DemoView.Snapshot? = nil, story: [String] = []) -> [ScreenLine]
+    {
         DemoView(now: now, before: before).lines(elapsed: .seconds(12), story: story)
     }
 

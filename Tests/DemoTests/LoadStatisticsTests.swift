@@ -21,7 +21,9 @@ struct LoadStatisticsTests {
         statistics.recordLost(onPurpose: true)
         statistics.recordLost(onPurpose: true)
         statistics.recordLost(onPurpose: false)
-        #expect(statistics.current.lostToKill == 2 && statistics.current.broken == 1 && statistics.current.failures == 1)
+        #expect(
+            statistics.current.lostToKill == 2 && statistics.current.broken == 1 && statistics.current.failures == 1
+        )
     }
 
     @Test("a new window resets its latencies but not the overall ones")

@@ -71,7 +71,8 @@ struct LoadTargetsTests {
 
     @Test(
         "commands round-trip through their line format",
-        arguments: [.ports([1, 65_535]), .kill(2), .restarted(1, port: 80), .rate(400), .window, .end] as [LoadGeneratorCommand]
+        arguments: [.ports([1, 65_535]), .kill(2), .restarted(1, port: 80), .rate(400), .window, .end]
+            as [LoadGeneratorCommand]
     )
     func orders(order: LoadGeneratorCommand) {
         #expect(LoadGeneratorCommand(line: order.line) == order)

@@ -20,9 +20,12 @@ struct FileConditionTests {
     @Test(
         "ranges",
         arguments: [
-            ("bytes=0-3", FilePreconditions.Outcome.partial(0..<4)), ("bytes=4-", .partial(4..<10)), ("bytes=-3", .partial(7..<10)),
-            ("bytes=8-99999999999999999999", .partial(8..<10)), ("bytes=-99", .partial(0..<10)), ("BYTES=1-1", .partial(1..<2)),
-            ("bytes=10-", .rangeNotSatisfiable), ("bytes=-0", .rangeNotSatisfiable), ("bytes=99999999999999999999-", .rangeNotSatisfiable),
+            ("bytes=0-3", FilePreconditions.Outcome.partial(0..<4)), ("bytes=4-", .partial(4..<10)),
+            ("bytes=-3", .partial(7..<10)),
+            ("bytes=8-99999999999999999999", .partial(8..<10)), ("bytes=-99", .partial(0..<10)),
+            ("BYTES=1-1", .partial(1..<2)),
+            ("bytes=10-", .rangeNotSatisfiable), ("bytes=-0", .rangeNotSatisfiable),
+            ("bytes=99999999999999999999-", .rangeNotSatisfiable),
             ("bytes=3-2", .whole), ("bytes=0-1,3-4", .whole), ("bytes=a-b", .whole), ("bytes=", .whole),
             ("bytes=-", .whole),
             ("lines=1-2", .whole), ("bytes=+1-2", .whole),

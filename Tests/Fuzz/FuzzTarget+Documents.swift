@@ -2,11 +2,11 @@ import Base
 import FoundationEssentials
 import Gossip
 import Rollouts
-import Sharing
+import SharedTables
 import Statistics
 import TestSupport
 
-@testable import Access
+@testable import Auth
 @testable import Certificates
 @testable import Cluster
 @testable import Cryptography
@@ -28,7 +28,9 @@ extension FuzzTarget {
         let overrides = [BackendOverride.Kind.override, .addition].flatMap { kind in
             (try? OverrideFileContents(OverrideFileContents(unknownLines: [input]).bytes(kind), kind))?.overrides ?? []
         }
-        let records = (try? CertificateFileContents(CertificateFileContents(records: [], unknownLines: [input]).bytes))?.records ?? []
+        let records =
+            (try? CertificateFileContents(CertificateFileContents(records: [], unknownLines: [input]).bytes))?.records
+            ?? []
         for content in records.map({ Array($0.text.utf8) }) {
             _ = (IssuedCertificate(record: content), SharedAccount(record: content), ACMEOrderState(record: content))
         }
@@ -57,9 +59,10 @@ extension FuzzTarget {
         _ = input.withUnsafeBytes { JSONScanner.values(at: pointers, in: $0, within: MatchBudget()) }
         _ = try? JWKSet(document: input)
         for token in [input, sign(input, Array("{}".utf8)), sign(Array(#"{"alg": "HS256"}"#.utf8), input)] {
-            _ = try? VerifiedJWT(token, keys: keySet, rules: JWTValidationRules(audiences: ["a"], leeway: 60), now: 1).claim(
-                "b.c"
-            )
+            _ = try? VerifiedJWT(token, keys: keySet, rules: JWTValidationRules(audiences: ["a"], leeway: 60), now: 1)
+                .claim(
+                    "b.c"
+                )
         }
         return Claims(json: input) != nil
     }

@@ -90,7 +90,11 @@ extension FuzzTarget {
 
     /// Annotates an Ingress next to a plain one; the extra names `host` and `path` set its rule.
     static let annotations = Self(name: "annotations") {
-        utf8(AnnotationTable.supportByName.filter { $0.value == .applied }.keys.sorted().map { "\($0)=9223372036854775807" })
+        utf8(
+            AnnotationTable.supportByName.filter { $0.value == .applied }.keys.sorted().map {
+                "\($0)=9223372036854775807"
+            }
+        )
             + utf8([
                 "host=*.b.test\npath=/a(/|$)(.*)\nuse-regex=true\nrewrite-target=/$2?a=$host",
                 "path=/\ncanary=true\ncanary-weight=5\ncanary-weight-total=9\ncanary-by-header=a",
@@ -113,7 +117,8 @@ extension FuzzTarget {
         )
         let changes = objects.takeChanges()
         return compile(
-            translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: nodeFile)).state.fragments
+            translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: nodeFile)).state
+                .fragments
         )
     }
 

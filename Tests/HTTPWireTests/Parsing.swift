@@ -16,7 +16,9 @@ func requestOutcome(_ content: String, limits: HeadLimits = generousLimits) -> H
 }
 
 /// Parses a response alone in guarded memory.
-func responseOutcome(_ content: [UInt8], to method: Method = .get, limits: HeadLimits = generousLimits) -> HeadParseResult {
+func responseOutcome(_ content: [UInt8], to method: Method = .get, limits: HeadLimits = generousLimits)
+    -> HeadParseResult
+{
     let guarded = GuardedBytes(content)
     return withExtendedLifetime(guarded) {
         HeadParser().parseResponse(guarded.bytes, limits: limits, requestMethod: method)
@@ -24,7 +26,9 @@ func responseOutcome(_ content: [UInt8], to method: Method = .get, limits: HeadL
 }
 
 /// Parses a response alone in guarded memory.
-func responseOutcome(_ content: String, to method: Method = .get, limits: HeadLimits = generousLimits) -> HeadParseResult {
+func responseOutcome(_ content: String, to method: Method = .get, limits: HeadLimits = generousLimits)
+    -> HeadParseResult
+{
     responseOutcome(latin1(content), to: method, limits: limits)
 }
 
@@ -94,7 +98,9 @@ final class ParsedHead {
         let parts = texts.map { GuardedBytes(latin1($0)) }
         var sender = RequestClient(address: IPAddress(client), isSecure: scheme == "https")
         sender.trustedHeaders = trust
-        if isPeerTrusted { sender.trustedHeaders.formUnion(asksForCertificates ? .forwarded : [.forwarded, .certificate]) }
+        if isPeerTrusted {
+            sender.trustedHeaders.formUnion(asksForCertificates ? .forwarded : [.forwarded, .certificate])
+        }
         var rewrite = RequestRewrite(
             client: sender,
             clientAddress: parts[0].bytes,

@@ -62,7 +62,8 @@ final class Backend: Sendable {
     }
 
     /// A keep-alive backend that sends the same response to every request.
-    static func responding(_ response: String = RawResponse.ok(), at endpoint: Endpoint = .ip("127.0.0.1", port: 0)) throws
+    static func responding(_ response: String = RawResponse.ok(), at endpoint: Endpoint = .ip("127.0.0.1", port: 0))
+        throws
         -> Backend
     {
         try Backend(at: endpoint) { connection in

@@ -45,7 +45,9 @@ struct RunningNode: Sendable {
             reading: { () throws(InvalidConfigurationError) in
                 let isTask = withUnsafeCurrentTask { $0 != nil }
                 didReadOnBlockingThread.update { $0 = !isTask && MultiThreadedEventLoopGroup.currentEventLoop == nil }
-                guard let configuration = file.now else { throw InvalidConfigurationError(["test.yaml:1:1: error: bad"]) }
+                guard let configuration = file.now else {
+                    throw InvalidConfigurationError(["test.yaml:1:1: error: bad"])
+                }
                 return configuration
             }
         )

@@ -35,7 +35,9 @@ import Testing
         #expect(machine.history.state == .up)
         #expect(machine.tick() == .connect(check: 3, timeout: .seconds(1)))
         #expect(machine.connected(check: 3, using: &random) == .sendRequest(check: 3))
-        #expect(machine.receivedResponse(check: 3, status: 503, using: &random) == conclusion(3, .status(503), .becameDown))
+        #expect(
+            machine.receivedResponse(check: 3, status: 503, using: &random) == conclusion(3, .status(503), .becameDown)
+        )
         #expect(machine.history.state == .down)
     }
 
@@ -63,7 +65,9 @@ import Testing
         #expect(machine.receivedResponse(check: 1, isExpected: true, using: &random) == conclusion(1, nil, .becameUp))
         _ = machine.tick()
         _ = machine.connected(check: 2, using: &random)
-        #expect(machine.receivedResponse(check: 2, isExpected: false, using: &random) == conclusion(2, .invalidResponse))
+        #expect(
+            machine.receivedResponse(check: 2, isExpected: false, using: &random) == conclusion(2, .invalidResponse)
+        )
     }
 
     @Test mutating func time_runs_out_while_connecting_or_waiting() {

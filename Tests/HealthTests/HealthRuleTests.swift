@@ -85,8 +85,13 @@ import Testing
         #expect(HealthRule.needsImmediateCheck(.up, others: [Self.hasJustFailed]))
         #expect(!HealthRule.needsImmediateCheck(.up, others: [Self.unreachable, Self.reaches]))
         #expect(HealthRule.needsImmediateCheck(.up, others: [Self.unreachable, Self.reaches, Self.hasJustFailed]))
-        #expect(HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded]))
+        #expect(
+            HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.unreachable, Self.hasJustSucceeded])
+        )
         #expect(!HealthRule.needsImmediateCheck(.down, others: [Self.unreachable, Self.hasJustFailed]))
-        #expect(!HealthRule.needsImmediateCheck(.up, others: []) && !HealthRule.needsImmediateCheck(.unchecked, others: [Self.unreachable]))
+        #expect(
+            !HealthRule.needsImmediateCheck(.up, others: [])
+                && !HealthRule.needsImmediateCheck(.unchecked, others: [Self.unreachable])
+        )
     }
 }

@@ -152,7 +152,10 @@ struct SimulatedCluster {
         for message in arrived.sorted(by: { $0.sentAt < $1.sentAt }) where nodes[message.to].isAlive {
             let isHeard = live.contains { $0.name == message.from }
             guard isHeard else { continue }
-            take(nodes[message.to].verdict.receiveReport(from: message.from, message.observation, now: now), at: message.to)
+            take(
+                nodes[message.to].verdict.receiveReport(from: message.from, message.observation, now: now),
+                at: message.to
+            )
         }
     }
 }

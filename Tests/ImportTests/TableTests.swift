@@ -8,7 +8,9 @@ import Testing
     func nginxDirectives() {
         let names = KnownDirectives.nginx.split(separator: " ").map(String.init)
         #expect(names.count > 500)
-        #expect(names.filter { NginxDirectiveTable.rule(for: $0) == nil && NginxDirectiveTable.upstream[$0] == nil } == [])
+        #expect(
+            names.filter { NginxDirectiveTable.rule(for: $0) == nil && NginxDirectiveTable.upstream[$0] == nil } == []
+        )
     }
 
     @Test("each keyword of HAProxy has a rule")

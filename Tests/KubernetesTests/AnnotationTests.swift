@@ -72,7 +72,9 @@ struct AnnotationTests {
 
     @Test("every supported annotation has a sample, except canary options")
     func allAreTried() {
-        let applied = AnnotationTable.supportByName.filter { $0.value == .applied }.keys.filter { !$0.contains("canary-") }
+        let applied = AnnotationTable.supportByName.filter { $0.value == .applied }.keys.filter {
+            !$0.contains("canary-")
+        }
         #expect(Set(applied) == Set(Self.samples.flatMap(\.keys)))
     }
 

@@ -137,7 +137,8 @@ import Testing
                 world.objects.set(Ingress?.none, at: "shop/\(name)")
                 if let path = paths[name] { try world.ingress("shop/\(name)", path: path) }
             }
-            let byAge = world.objects.ingresses.values.sorted { $0.metadata.creationOrder < $1.metadata.creationOrder }.map(\.metadata.name)
+            let byAge = world.objects.ingresses.values.sorted { $0.metadata.creationOrder < $1.metadata.creationOrder }
+                .map(\.metadata.name)
             var taken: Set<String?> = []
             let owners = byAge.filter { taken.insert(paths[$0]).inserted }
             let expected = (2...5).reversed().flatMap { length in owners.filter { paths[$0]?.count == length } }

@@ -159,7 +159,10 @@ struct GatewayRouteTests {
     mutating func droppedRule(keys: String) throws {
         let unreadable = #"{"path": {"type": "RegularExpression", "value": "("}}"#
         let wrong = #"{"matches": [{"path": {"value": "/admin"}}], \#(keys), \#(KubernetesFixture.toWeb)}"#
-        try world.route("shop/a", #"\#(wrong), {"matches": [\#(unreadable)], \#(KubernetesFixture.toWeb)}, {\#(KubernetesFixture.toWeb)}"#)
+        try world.route(
+            "shop/a",
+            #"\#(wrong), {"matches": [\#(unreadable)], \#(KubernetesFixture.toWeb)}, {\#(KubernetesFixture.toWeb)}"#
+        )
         try world.route("shop/b", wrong)
         let outcome = try world.settle()
         #expect(outcome.gatewayTargets == ["500", "500", "web.80"] && outcome.faults.count == 3)
@@ -220,7 +223,9 @@ struct GatewayRouteTests {
     @Test("gRPC routes match by service before method and use HTTP/2, also when copied from a member")
     mutating func calls() throws {
         let methods = ["", #""method": "Get""#, #""service": "a.B""#, #""service": "a.B", "method": "Get""#]
-        let rules = methods.map { #"{"matches": [{\#($0.isEmpty ? "" : #""method": {\#($0)}"#)}], \#(KubernetesFixture.toWeb)}"# }
+        let rules = methods.map {
+            #"{"matches": [{\#($0.isEmpty ? "" : #""method": {\#($0)}"#)}], \#(KubernetesFixture.toWeb)}"#
+        }
         try world.object(GRPCRoute.self, "shop/a", KubernetesFixture.routeSpec(rules.joined(separator: ",")))
         try world.route("shop/a", #"{"matches": [{"method": "GET"}], \#(KubernetesFixture.toWeb)}"#)
         let outcome = try world.settle()

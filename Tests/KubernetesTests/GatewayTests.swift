@@ -163,7 +163,12 @@ struct GatewayTests {
         world.objects.httpRoutes["shop/a"]?.status?.parents.append(foreign)
         #expect(try world.write() == [])
         let old = world.join().writes
-        try world.object(HTTPRoute.self, "shop/a", KubernetesFixture.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#), generation: 2)
+        try world.object(
+            HTTPRoute.self,
+            "shop/a",
+            KubernetesFixture.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#),
+            generation: 2
+        )
         #expect(old.compactMap { $0.report(in: world.objects, at: "later") }.isEmpty)
         #expect(try world.write(at: "later") == ["PATCH a/status"])
         let conditions = world.objects.httpRoutes["shop/a"]?.status?.parents.last?.conditions

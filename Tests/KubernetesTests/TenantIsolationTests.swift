@@ -25,7 +25,10 @@ import Testing
         let configuration = world.join().whole
         var lines: [String] = []
         for listener in configuration.listeners {
-            let limits = ListenerSettings.SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
+            let limits = ListenerSettings.SharedResources(
+                slots: ListenerConcurrencyLimits(listener),
+                buckets: TokenBucketTable(sets: 1)
+            )
             let limiters = LimiterFactory(listener: listener.name, table: limits.buckets)
             let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, previous: nil)
             for path in ["/", "/api", "/API/v1", "/api/v1/a", "/a/../api", "/a%2f..%2fb", "//api"] {
@@ -49,7 +52,12 @@ import Testing
         return "\(route) \(pool) \(routes.requirements.hiddenHeaders) \(stripsHeaders)"
     }
 
-    private func addObject(_ name: String, hosts: [String], to world: inout KubernetesFixture, _ maker: inout FuzzInputGenerator) throws {
+    private func addObject(
+        _ name: String,
+        hosts: [String],
+        to world: inout KubernetesFixture,
+        _ maker: inout FuzzInputGenerator
+    ) throws {
         let host = maker.element(hosts)
         switch maker.below(6) {
         case 0: try world.secret("other/tls", ["tls.crt": "other chain", "tls.key": "key"])

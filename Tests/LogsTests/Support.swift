@@ -66,7 +66,9 @@ final class Reader: Sendable {
 
 extension LogOutput {
     /// An output with the settings that most tests need.
-    static func plain(_ place: Destination, bytesMax: Int = 1 << 20, counts: LogLossCounters = LogLossCounters()) -> LogOutput {
+    static func plain(_ place: Destination, bytesMax: Int = 1 << 20, counts: LogLossCounters = LogLossCounters())
+        -> LogOutput
+    {
         LogOutput(place, bytesMax: bytesMax, counts: counts)
     }
 

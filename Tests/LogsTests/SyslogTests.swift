@@ -155,7 +155,10 @@ import Testing
         logger.warning("backend is down", metadata: ["pool": "web"])
         let message = server.next()
         #expect(message.hasPrefix("<28>1 ") && message.hasSuffix(" - - backend is down pool=web"))
-        log.setSyslogServer(SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"), messageMax: 1_024)
+        log.setSyslogServer(
+            SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"),
+            messageMax: 1_024
+        )
         logger.warning("backend is down", metadata: ["reason": "\(String(repeating: "x", count: 2_000))", "zone": "a"])
         let long = server.next()
         #expect(long.utf8.count == 1_024 && long.hasSuffix("xx… zone=a") && long.contains(" backend is down reason=xx"))

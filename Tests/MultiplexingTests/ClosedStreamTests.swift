@@ -42,16 +42,31 @@ struct ClosedStreamTests {
 
     static let wrong: [InvalidFrames] = [
         InvalidFrames("3.4: another preface", [1], Frame(type: 0x48, flags: 0x54, stream: 0x5450_2F32, payload: [])),
-        InvalidFrames("4.2: HEADERS larger than allowed", [6], FramePeer.section(1, [UInt8](repeating: 0, count: 16_385))),
+        InvalidFrames(
+            "4.2: HEADERS larger than allowed",
+            [6],
+            FramePeer.section(1, [UInt8](repeating: 0, count: 16_385))
+        ),
         InvalidFrames("5.1: HEADERS behind a reset", [5], open, reset, whole),
         InvalidFrames("5.1: CONTINUATION behind a reset", [1, 5], open, reset, continuation(1)),
         InvalidFrames("5.1: CONTINUATION behind the end", [1, 5], whole, continuation(1)),
         InvalidFrames("5.1.1: a lower number than before", [1, 5], FramePeer.section(3, block), whole),
         InvalidFrames("5.5: an unknown frame within a section", [1], begun, Frame(type: 0x42)),
         InvalidFrames("6.3: PRIORITY of another length", [6], open, Frame(type: 2, stream: 1, payload: [0, 0, 0, 1])),
-        InvalidFrames("6.9: WINDOW_UPDATE of 0 on a stream", [1], open, Frame(type: 8, stream: 1, payload: [0, 0, 0, 0])),
+        InvalidFrames(
+            "6.9: WINDOW_UPDATE of 0 on a stream",
+            [1],
+            open,
+            Frame(type: 8, stream: 1, payload: [0, 0, 0, 0])
+        ),
         InvalidFrames("6.10: CONTINUATION on the connection", [1], begun, continuation(0)),
-        InvalidFrames("6.10: CONTINUATION behind DATA", [1], open, Frame(type: 0, stream: 1, payload: [1]), continuation(1)),
+        InvalidFrames(
+            "6.10: CONTINUATION behind DATA",
+            [1],
+            open,
+            Frame(type: 0, stream: 1, payload: [1]),
+            continuation(1)
+        ),
         InvalidFrames("8.1: a second section that does not end the stream", [1], open, open),
         InvalidFrames("HPACK 5.2: padding with zeros", [9], FramePeer.section(1, block + [0, 0x81, 0x18, 1, 0x61])),
         InvalidFrames(

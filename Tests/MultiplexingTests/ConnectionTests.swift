@@ -48,8 +48,18 @@ struct ConnectionTests {
         InvalidFrames("6.1: more padding than frame", 1, open, frame(0, 1, [6, 1, 2], flags: 8)),
         InvalidFrames("6.2: HEADERS on the connection", 1, FramePeer.section(0, block)),
         InvalidFrames("6.2: HEADERS with more padding than frame", 1, frame(1, 1, [200] + block, flags: 13)),
-        InvalidFrames("6.2: a frame within a section", 1, frame(1, 1, block, flags: 1), frame(6, 0, Frame.number(0, 8))),
-        InvalidFrames("6.2: another stream within a section", 1, frame(1, 1, block, flags: 1), FramePeer.section(3, block)),
+        InvalidFrames(
+            "6.2: a frame within a section",
+            1,
+            frame(1, 1, block, flags: 1),
+            frame(6, 0, Frame.number(0, 8))
+        ),
+        InvalidFrames(
+            "6.2: another stream within a section",
+            1,
+            frame(1, 1, block, flags: 1),
+            FramePeer.section(3, block)
+        ),
         InvalidFrames("6.3: PRIORITY on the connection", 1, frame(2, 0, [0, 0, 0, 0, 1])),
         InvalidFrames("6.4: RST_STREAM on the connection", 1, frame(3, 0, [0, 0, 0, 8])),
         InvalidFrames("6.4: RST_STREAM of another length", 6, whole, frame(3, 1, [0, 0, 8])),
@@ -70,8 +80,16 @@ struct ConnectionTests {
         InvalidFrames("6.10: CONTINUATION behind a whole section", 1, open, frame(9, 1, block, flags: 4)),
         InvalidFrames("HPACK 2.3.3: an index that is not there", 9, FramePeer.section(1, [0xFE])),
         InvalidFrames("HPACK 4.2: a table size behind a field", 9, FramePeer.section(1, block + [0x20])),
-        InvalidFrames("HPACK 6.3: a table size beyond the limit", 9, FramePeer.section(1, [0x3F, 0xFF, 0xFF, 0x7F] + block)),
-        InvalidFrames("HPACK 5.2: padding of a text beyond 7 bits", 9, FramePeer.section(1, block + [0, 0x82, 0x1F, 0xFF, 0])),
+        InvalidFrames(
+            "HPACK 6.3: a table size beyond the limit",
+            9,
+            FramePeer.section(1, [0x3F, 0xFF, 0xFF, 0x7F] + block)
+        ),
+        InvalidFrames(
+            "HPACK 5.2: padding of a text beyond 7 bits",
+            9,
+            FramePeer.section(1, block + [0, 0x82, 0x1F, 0xFF, 0])
+        ),
     ]
 
     @Test("connection errors close the connection with the right code", arguments: connectionErrors)

@@ -99,7 +99,11 @@ final class FramePeer: StreamSessionDelegate {
         settings: [(Int, Int)] = [],
         sendsPreface: Bool = true
     ) {
-        let configuration = HTTP2Configuration(requestLimits: limits, streams: streams, supportsExtendedConnect: takesTunnels)
+        let configuration = HTTP2Configuration(
+            requestLimits: limits,
+            streams: streams,
+            supportsExtendedConnect: takesTunnels
+        )
         let workspace = HeaderBufferPool(randomWord: { 0x0123_4567_89AB_CDEF })
         self.session = HTTP2Session(configuration, isSecure: true, bufferPool: workspace)
         self.session.delegate = self

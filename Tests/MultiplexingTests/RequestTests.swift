@@ -9,7 +9,9 @@ struct RequestTests {
     static let line = FramePeer.request
 
     /// The translated request, or its error.
-    private func outcome(_ headers: [(String, String)], isLast: Bool = true) -> (text: String, fault: HeaderSectionError?) {
+    private func outcome(_ headers: [(String, String)], isLast: Bool = true) -> (
+        text: String, fault: HeaderSectionError?
+    ) {
         let client = FramePeer()
         client.begin(1, headers, isLast: isLast)
         return (client.streams.first?.string ?? "", client.streams.first?.stream?.violation?.rule)
@@ -109,20 +111,32 @@ struct RequestTests {
         InvalidSection(.malformedValue, ("x", "1\r\nhost: b")), InvalidSection(.malformedValue, ("x", "1\n")),
         InvalidSection(.malformedValue, ("x", "a\0b")), InvalidSection(.malformedValue, ("x", " 1")),
         InvalidSection(.malformedValue, ("x", "1\t")),
-        InvalidSection(.connectionSpecificHeader, ("connection", "close")), InvalidSection(.connectionSpecificHeader, ("keep-alive", "1")),
-        InvalidSection(.connectionSpecificHeader, ("proxy-connection", "close")), InvalidSection(.connectionSpecificHeader, ("upgrade", "h2c")),
-        InvalidSection(.connectionSpecificHeader, ("transfer-encoding", "chunked")), InvalidSection(.connectionSpecificHeader, ("te", "gzip")),
-        InvalidSection(.connectionSpecificHeader, ("te", "trailers, gzip")), InvalidSection(.differingHosts, ("host", "b.example")),
-        InvalidSection(.malformedLength, ("content-length", "+1")), InvalidSection(.malformedLength, ("content-length", "1, 1")),
-        InvalidSection(.malformedLength, ("content-length", "")), InvalidSection(.malformedLength, ("content-length", "1")),
+        InvalidSection(.connectionSpecificHeader, ("connection", "close")),
+        InvalidSection(.connectionSpecificHeader, ("keep-alive", "1")),
+        InvalidSection(.connectionSpecificHeader, ("proxy-connection", "close")),
+        InvalidSection(.connectionSpecificHeader, ("upgrade", "h2c")),
+        InvalidSection(.connectionSpecificHeader, ("transfer-encoding", "chunked")),
+        InvalidSection(.connectionSpecificHeader, ("te", "gzip")),
+        InvalidSection(.connectionSpecificHeader, ("te", "trailers, gzip")),
+        InvalidSection(.differingHosts, ("host", "b.example")),
+        InvalidSection(.malformedLength, ("content-length", "+1")),
+        InvalidSection(.malformedLength, ("content-length", "1, 1")),
+        InvalidSection(.malformedLength, ("content-length", "")),
+        InvalidSection(.malformedLength, ("content-length", "1")),
         InvalidSection(.malformedLength, ("content-length", "0"), ("content-length", "0")),
         InvalidSection(.malformedLength, ("content-length", "99999999999999999999")),
-        InvalidSection(.unknownPseudoHeader, (":status", "200")), InvalidSection(.unknownPseudoHeader, (":protocol", "websocket")),
-        InvalidSection(.repeatedPseudoHeader, (":path", "/")), InvalidSection(.repeatedPseudoHeader, (":authority", "b")),
-        InvalidSection(.missingPseudoHeader, first: ("x", "1")), InvalidSection(.misplacedPseudoHeader, ("x", "1"), (":path", "/")),
-        InvalidSection(.missingPseudoHeader, ":method", is: nil), InvalidSection(.missingPseudoHeader, ":scheme", is: nil),
-        InvalidSection(.missingPseudoHeader, ":path", is: nil), InvalidSection(.missingPseudoHeader, ":authority", is: ""),
-        InvalidSection(.malformedMethod, ":method", is: "GET / HTTP/1.1"), InvalidSection(.malformedMethod, ":method", is: ""),
+        InvalidSection(.unknownPseudoHeader, (":status", "200")),
+        InvalidSection(.unknownPseudoHeader, (":protocol", "websocket")),
+        InvalidSection(.repeatedPseudoHeader, (":path", "/")),
+        InvalidSection(.repeatedPseudoHeader, (":authority", "b")),
+        InvalidSection(.missingPseudoHeader, first: ("x", "1")),
+        InvalidSection(.misplacedPseudoHeader, ("x", "1"), (":path", "/")),
+        InvalidSection(.missingPseudoHeader, ":method", is: nil),
+        InvalidSection(.missingPseudoHeader, ":scheme", is: nil),
+        InvalidSection(.missingPseudoHeader, ":path", is: nil),
+        InvalidSection(.missingPseudoHeader, ":authority", is: ""),
+        InvalidSection(.malformedMethod, ":method", is: "GET / HTTP/1.1"),
+        InvalidSection(.malformedMethod, ":method", is: ""),
         InvalidSection(.malformedPath, ":path", is: "/ HTTP/1.1"), InvalidSection(.malformedPath, ":path", is: ""),
         InvalidSection(.malformedPath, ":path", is: "http://b/"), InvalidSection(.malformedPath, ":path", is: "*"),
         InvalidSection(.malformedPath, ":path", is: "/#a"), InvalidSection(.malformedPath, ":path", is: "x"),

@@ -86,7 +86,9 @@ struct ResponseTests {
             (.malformedLength, [(":status", "200"), ("content-length", "x")]),
             (.malformedLength, [(":status", "200"), ("content-length", "5")]), (.malformedLength, [(":status", "103")]),
         ]
-        for (sectionError, headers) in refused { #expect(outcome(headers).stream?.violation?.rule == sectionError, "\(headers)") }
+        for (sectionError, headers) in refused {
+            #expect(outcome(headers).stream?.violation?.rule == sectionError, "\(headers)")
+        }
         #expect(outcome([(":status", "200"), ("A", "1")]).stream?.violation?.field == "A")
     }
 

@@ -25,7 +25,9 @@ struct BackupBackendTests {
 
     @Test("a backup gets no traffic while a primary backend is up")
     func standsBack() async throws {
-        let (first, spare) = (try Backend.responding(RawResponse.ok("first")), try Backend.responding(RawResponse.ok("spare")))
+        let (first, spare) = (
+            try Backend.responding(RawResponse.ok("first")), try Backend.responding(RawResponse.ok("spare"))
+        )
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
             pools: {main: {backends: [{address: "\(spare.address)", backup: true}, "\(first.address)"]}}

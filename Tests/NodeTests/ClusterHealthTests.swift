@@ -8,7 +8,9 @@ struct ClusterHealthTests {
     private func backend() throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(request.target == "/missing" ? RawResponse.status("404 Not Found") : RawResponse.ok())
+                try connection.send(
+                    request.target == "/missing" ? RawResponse.status("404 Not Found") : RawResponse.ok()
+                )
             }
         }
     }

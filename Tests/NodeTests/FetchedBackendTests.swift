@@ -69,7 +69,10 @@ struct FetchedBackendTests {
             let faults: [(answer: String?, reason: String)] = [
                 (RawResponse.status("503 Service Unavailable"), "returned status 503"),
                 (RawResponse.ok("<h1>Sign in</h1>", "Content-Type: text/html"), "is an HTML page"),
-                (RawResponse.ok(String(repeating: "- 10.0.0.1:1\n", count: 100)), "is longer than max_size, 1024 bytes"),
+                (
+                    RawResponse.ok(String(repeating: "- 10.0.0.1:1\n", count: 100)),
+                    "is longer than max_size, 1024 bytes"
+                ),
                 ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[", "response timeout"), (nil, "response timeout"),
             ]
             for fault in faults {

@@ -20,7 +20,9 @@ struct LoggedInConnectionTests {
                 }
                 if words.count == 3, words[2] == number { user = String(words[1]) }
                 let offer = "WWW-Authenticate: Negotiate\r\nWWW-Authenticate: NTLM"
-                try connection.send(user.isEmpty ? RawResponse.status("401 Unauthorized", "", offer) : RawResponse.ok(user))
+                try connection.send(
+                    user.isEmpty ? RawResponse.status("401 Unauthorized", "", offer) : RawResponse.ok(user)
+                )
                 if request.target == "/last" { return }
             }
         }

@@ -18,7 +18,8 @@ struct MemberCommandTests {
             try await three.untilAlive("one", "two", "three")
             let rejection = try await one.delete(Self.path, over: cluster.adminSocket(of: "one"))
             #expect(
-                rejection.status == 409 && rejection.text.contains("two is alive: only a member that is dead or has left")
+                rejection.status == 409
+                    && rejection.text.contains("two is alive: only a member that is dead or has left")
             )
             let missing = try await one.delete("/v1/members/four", over: cluster.adminSocket(of: "one"))
             #expect(missing.status == 404)

@@ -85,7 +85,10 @@ struct OperatorTests {
         }
     }
 
-    @Test("an unknown pool or backend gets 404", arguments: ["/v1/pools/none/backends/b0", "/v1/pools/main/backends/none"])
+    @Test(
+        "an unknown pool or backend gets 404",
+        arguments: ["/v1/pools/none/backends/b0", "/v1/pools/main/backends/none"]
+    )
     func missing(path: String) async throws {
         let backends = [try Backend.responding()]
         try await serve(yaml: yaml(backends), stopping: backends) { (node: RunningNode) async throws in

@@ -22,7 +22,9 @@ struct PoolHealthTests {
         try Backend { connection in
             while let request = try connection.request() {
                 let isCheck = request.target == "/health"
-                try connection.send(isCheck && status.now != 200 ? RawResponse.status("\(status.now) No") : RawResponse.ok())
+                try connection.send(
+                    isCheck && status.now != 200 ? RawResponse.status("\(status.now) No") : RawResponse.ok()
+                )
             }
         }
     }

@@ -25,7 +25,9 @@ struct VersionTests {
         try await serve(backend) { node in
             let client = try node.client()
             for number in 0..<3 {
-                let response = try client.exchange("GET /\(number) HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n")
+                let response = try client.exchange(
+                    "GET /\(number) HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n"
+                )
                 #expect(response.text == "ok" && response["connection"]?.lowercased() == "keep-alive")
             }
             #expect(backend.requests.allSatisfy { $0["connection"] == nil && $0["host"] == "a" })

@@ -164,7 +164,9 @@ struct SharedAcceptorTests {
         let (count, asked, gate) = (Count(), Count(), Count())
         var hooks = SharedAcceptor.Hooks { count.take($0) }
         // There is room when it begins to wait for a connection, and none when one comes.
-        hooks.hasCapacity = { asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 || gate.now > 0 }
+        hooks.hasCapacity = {
+            asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 || gate.now > 0
+        }
         let acceptor = try SharedAcceptor.start(listener.share, isShared: false, hooks: hooks)
         until { asked.now == 1 }
         let client = listener.connect()

@@ -61,8 +61,8 @@ import Testing
 enum PureModules {
     static let names: Set<String> = [
         "HTTPWire", "Multiplexing", "Encoders", "Balancing", "Health", "Statistics", "Tracing", "Cryptography",
-        "Access",
-        "Gossip", "Configuration", "Import", "Sharing", "Rollouts",
+        "Auth",
+        "Gossip", "Configuration", "Import", "SharedTables", "Rollouts",
     ]
     /// The modules that pure ones may import.
     static let foundations: Set<String> = ["Base", "Cryptography", "HTTPWire", "Configuration", "Statistics"]

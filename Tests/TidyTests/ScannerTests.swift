@@ -137,7 +137,10 @@ struct ScannerTests {
         #expect(CodeRules.forces(line))
     }
 
-    @Test("negation and inequality are not force unwrapping", arguments: ["!a", "a != b", "f(!a)", "a!=b", "[!x]", "if !y {"])
+    @Test(
+        "negation and inequality are not force unwrapping",
+        arguments: ["!a", "a != b", "f(!a)", "a!=b", "[!x]", "if !y {"]
+    )
     func noForce(line: String) {
         #expect(!CodeRules.forces(line))
     }
@@ -158,7 +161,10 @@ struct ScannerTests {
         #expect(Words.containsPhrase("real server", in: line))
     }
 
-    @Test("phrases do not match inside other words", arguments: ["unreal server", "real serverless", "server real", "real"])
+    @Test(
+        "phrases do not match inside other words",
+        arguments: ["unreal server", "real serverless", "server real", "real"]
+    )
     func noPhrases(line: String) {
         #expect(!Words.containsPhrase("real server", in: line))
     }

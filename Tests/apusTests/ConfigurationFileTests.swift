@@ -105,7 +105,9 @@ struct ConfigurationFileTests {
         let directory = try Self.directory()
         let path = directory.path
         #expect(
-            throws: InvalidConfigurationError(["\(path):1:1: error: is a directory; name a file, such as \(path)/apus.yaml"])
+            throws: InvalidConfigurationError([
+                "\(path):1:1: error: is a directory; name a file, such as \(path)/apus.yaml"
+            ])
         ) {
             try ConfigurationFile.load(path: path) { _ in }
         }

@@ -68,7 +68,10 @@ struct SocketUnitTests {
             return
         }
         #expect(SocketUnits(in: [directory.path]).sockets["https"] != nil)
-        try self.write("[Socket]\nListenStream=443\nFileDescriptorName=https\n", to: "\(directory.path)/apus-https.socket")
+        try self.write(
+            "[Socket]\nListenStream=443\nFileDescriptorName=https\n",
+            to: "\(directory.path)/apus-https.socket"
+        )
         #expect(SocketUnits(in: [directory.path]).sockets["https"] == nil)
         let wants = "\(directory.path)/sockets.target.wants"
         try #require(mkdir(wants, 0o700) == 0)

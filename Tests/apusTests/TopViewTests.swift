@@ -24,7 +24,9 @@ struct TopViewTests {
         )
     }
 
-    private func backend(_ name: String, _ state: BackendReport.State, _ traffic: TrafficStats = TrafficStats()) -> BackendReport {
+    private func backend(_ name: String, _ state: BackendReport.State, _ traffic: TrafficStats = TrafficStats())
+        -> BackendReport
+    {
         var backend = BackendReport()
         (backend.name, backend.state, backend.traffic) = (name, state, traffic)
         backend.down = state == .down ? .init(reason: "connection refused", seconds: 3_725) : nil

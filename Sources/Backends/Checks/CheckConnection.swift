@@ -17,7 +17,8 @@ enum CheckConnection {
     func sendHeader(_ version: ProxyProtocolHeader.Version) {
         switch self {
         case .socket(let connection): connection.send(ProxyHeaderSender.localHeader(version, on: connection))
-        case .channel(let channel): channel.writeAndFlush(ProxyHeaderSender.localHeader(version, on: channel), promise: nil)
+        case .channel(let channel):
+            channel.writeAndFlush(ProxyHeaderSender.localHeader(version, on: channel), promise: nil)
         }
     }
 

@@ -78,7 +78,8 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        guard case .handshakeCompleted? = event as? TLSUserEvent, let onHandshakeCompleted = self.onHandshakeCompleted else { return }
+        guard case .handshakeCompleted? = event as? TLSUserEvent, let onHandshakeCompleted = self.onHandshakeCompleted
+        else { return }
         self.onHandshakeCompleted = nil
         onHandshakeCompleted(context.channel)
     }

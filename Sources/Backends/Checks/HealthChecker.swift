@@ -163,7 +163,9 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     /// Schedules the next check, aligned with a batch.
     private func scheduleNext(after delay: Duration) {
-        self.schedule(after: delay + HealthCheckScheduler.batchingDelay(after: delay, now: NIODeadline.now().uptimeNanoseconds))
+        self.schedule(
+            after: delay + HealthCheckScheduler.batchingDelay(after: delay, now: NIODeadline.now().uptimeNanoseconds)
+        )
     }
 
     private func schedule(after delay: Duration) {
@@ -237,7 +239,11 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
                     if isHTTP2 {
                         let allowsHTTP1 = tls?.configured.negotiatesProtocol == true
                         try pipeline.addHandlers(
-                            HTTP2CheckHandler.handlers(isSecure: tls != nil, calling: authority, allowsHTTP1: allowsHTTP1)
+                            HTTP2CheckHandler.handlers(
+                                isSecure: tls != nil,
+                                calling: authority,
+                                allowsHTTP1: allowsHTTP1
+                            )
                         )
                     }
                     try pipeline.addHandler(handler)
@@ -275,7 +281,8 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     /// Sends a UDP check; the socket connects immediately, and "connection refused" is reported later.
     private func sendDatagram(_ attempt: AddressFailover, expecting expected: [UInt8], check: UInt64) {
-        DatagramCheckHandler.connect(to: attempt.address, on: self.eventLoop, expecting: expected) { [weak self] isMatch in
+        DatagramCheckHandler.connect(to: attempt.address, on: self.eventLoop, expecting: expected) {
+            [weak self] isMatch in
             guard let self else { return }
             if let isMatch {
                 if !isMatch, self.currentCheck == check { self.failureReason = HealthCheckHandler.mismatchReason }
@@ -326,7 +333,8 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         case .exhausted(ChannelError.connectTimeout):
             self.timedOut(check: check)
         case .exhausted(let error):
-            self.failureReason = self.failureReason ?? BackendFailure.connection(LocalResponseReason(connectError: error)).message
+            self.failureReason =
+                self.failureReason ?? BackendFailure.connection(LocalResponseReason(connectError: error)).message
             self.failed(check: check)
         }
     }
@@ -344,7 +352,9 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     private func timedOut(check: UInt64) {
-        if self.currentCheck == check, self.connection != nil, !self.isTimeoutExtended, let closeIdleConnections = self.closeIdleConnections {
+        if self.currentCheck == check, self.connection != nil, !self.isTimeoutExtended,
+            let closeIdleConnections = self.closeIdleConnections
+        {
             self.isTimeoutExtended = true
             closeIdleConnections { [weak self] wereAny in self?.idleConnectionsClosed(wereAny, check: check) }
             return

@@ -13,7 +13,7 @@ package struct PoolSettings: Sendable {
     package let loopToken: PinnedString
     /// The load balancing algorithm.
     package let algorithm: Pool.Algorithm
-    /// The source of the hash key, or ``HashSource/none`` if the algorithm does not hash.
+    /// The source of the hash key, or ``HashKeySource/none`` if the algorithm does not hash.
     package let hashKey: HashKeySource
     /// The maximum number of idle connections per backend and event loop.
     package let keepalive: Int

@@ -38,7 +38,9 @@ package struct PoolSnapshot: Sendable {
     ///
     /// That applies if the backend is down, past its drain deadline or has not responded for a while (`isSilent`).
     package func endsSession(at index: Int, isSilent: Bool) -> Bool {
-        guard !self.acceptsNewTraffic[index], isSilent || self.isDown[index] || self.endsStreams[index] else { return false }
+        guard !self.acceptsNewTraffic[index], isSilent || self.isDown[index] || self.endsStreams[index] else {
+            return false
+        }
         return self.acceptsNewTraffic.contains(true)
     }
 }

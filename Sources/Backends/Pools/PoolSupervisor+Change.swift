@@ -60,17 +60,23 @@ extension PoolSupervisor {
         let drainDeadline = self.shared.pool.drainDeadline.map { now + $0 }
         for index in gone {
             let (configured, shared) = (before.configured[index], before.backends[index])
-            self.removedBackends.append(RemovedBackend(configured: configured, shared: shared, since: now, drainDeadline: drainDeadline))
+            self.removedBackends.append(
+                RemovedBackend(configured: configured, shared: shared, since: now, drainDeadline: drainDeadline)
+            )
         }
     }
 
     /// The earliest pending drain deadline of a removed backend, if any.
-    var nextRemovalDeadline: Duration? { self.removedBackends.lazy.filter { !$0.areStreamsClosed }.compactMap(\.drainDeadline).min() }
+    var nextRemovalDeadline: Duration? {
+        self.removedBackends.lazy.filter { !$0.areStreamsClosed }.compactMap(\.drainDeadline).min()
+    }
 
     /// Closes the TCP streams of removed backends whose drain deadline has passed.
     func closeExpiredStreams(now: Duration) {
         for index in self.removedBackends.indices {
-            guard !self.removedBackends[index].areStreamsClosed, let drainDeadline = self.removedBackends[index].drainDeadline, drainDeadline <= now else { continue }
+            guard !self.removedBackends[index].areStreamsClosed,
+                let drainDeadline = self.removedBackends[index].drainDeadline, drainDeadline <= now
+            else { continue }
             self.removedBackends[index].areStreamsClosed = true
             self.loops.endStreams(self.removedBackends[index].shared)
         }

@@ -135,10 +135,14 @@ extension PoolSupervisor {
 
     /// Applies the result of this node's health checks of a backend.
     func applyCheckHistory(_ history: CheckHistory, of backend: Int, reason: String) {
-        let (wasUnverifiedUp, wasUnverifiedDown) = (self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown)
+        let (wasUnverifiedUp, wasUnverifiedDown) = (
+            self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
+        )
         let isChanged = self.updateVerdict(backend, reason: reason) { $0.recordCheck(history, now: $1) }
         let isBack = history.hasSucceeded && self.endEjection(of: backend)
-        let (isUnverifiedUp, isUnverifiedDown) = (self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown)
+        let (isUnverifiedUp, isUnverifiedDown) = (
+            self.backends[backend].isUnverifiedUp, self.backends[backend].isUnverifiedDown
+        )
         // Usability also depends on whether this node has verified the state itself.
         if isChanged || isBack || wasUnverifiedUp != isUnverifiedUp || wasUnverifiedDown != isUnverifiedDown {
             let isUrgent = self.backends[backend].isDown || !self.isAnyUp
@@ -215,7 +219,8 @@ extension PoolSupervisor {
     ///
     /// Returns whether it did.
     private func endEjection(of backend: Int) -> Bool {
-        guard !self.backends[backend].isDown, self.backends[backend].ejection?.checkSucceeded(now: self.now()) == true else {
+        guard !self.backends[backend].isDown, self.backends[backend].ejection?.checkSucceeded(now: self.now()) == true
+        else {
             return false
         }
         self.ejectionEnded(backend)

@@ -50,7 +50,9 @@ extension PoolSupervisor {
         self.updateLimitShare()
         if self.coordinator?.forget(member) == true { self.loops.wakeQueuedRequests() }
         var isChanged = false
-        for index in self.backends.indices where self.updateVerdict(index, { $0.removeMember(member, now: $1) }) { isChanged = true }
+        for index in self.backends.indices where self.updateVerdict(index, { $0.removeMember(member, now: $1) }) {
+            isChanged = true
+        }
         if isChanged { self.update() } else { self.scheduleNext() }
     }
 

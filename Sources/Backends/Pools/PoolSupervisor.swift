@@ -298,7 +298,10 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
         let tiers = BackupTiers(
             self.backends.indices.map { index in
-                self.backends[index].pickTableEntry(slowStartFactor: self.slowStartFactor(index, now: now), isNear: zones?[index] ?? true)
+                self.backends[index].pickTableEntry(
+                    slowStartFactor: self.slowStartFactor(index, now: now),
+                    isNear: zones?[index] ?? true
+                )
             }
         )
         self.coordinate(tiers.inUse, now: now)

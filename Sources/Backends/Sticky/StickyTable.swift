@@ -94,7 +94,8 @@ package final class StickyTable: Sendable {
         }
         let left = before?.tagsByName.filter { tagsByName[$0.key] == nil }.flatMap(\.value) ?? []
         let removedTags = (before?.removedTags ?? []).union(left).subtracting(tags.joined())
-        self.removedTags = removedTags.count <= Self.removedTagsMax ? removedTags : Set(left.prefix(Self.removedTagsMax))
+        self.removedTags =
+            removedTags.count <= Self.removedTagsMax ? removedTags : Set(left.prefix(Self.removedTagsMax))
         self.nameHashes = backends.map { backend in
             Array(backend.name.utf8).withUnsafeBytes { XXH64.hash($0) }
         }
@@ -144,7 +145,9 @@ package final class StickyTable: Sendable {
             if session.result == .new, !value.isEmpty {
                 session.fallbackKey = StickyCookieTag.withoutTag(value) { XXH64.hash($0) }
             }
-            guard let token = StickyCookieTag.token(of: value), let bytes = Base64.decode(token, as: .url) else { return }
+            guard let token = StickyCookieTag.token(of: value), let bytes = Base64.decode(token, as: .url) else {
+                return
+            }
             self.resolve(StickyKey.Tag(bytes: bytes), &session)
         }
     }
@@ -163,7 +166,8 @@ package final class StickyTable: Sendable {
             }
             if index > 0 { session.needsRenewal = true }
             self.resolve(content.tag, &session, keys: index...index)
-            let mayBeNewBackend = self.isShared && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
+            let mayBeNewBackend =
+                self.isShared && age < Self.propagationSeconds && !self.removedTags.contains(content.tag)
             if session.result == .removed, mayBeNewBackend {
                 session.isKnownElsewhere = true
                 // The same key on all nodes that do not know the backend.

@@ -79,7 +79,9 @@ package struct PoolCoordinator: Sendable {
     ) {
         for (index, oldIndex) in indices.enumerated() {
             guard let oldIndex else { continue }
-            (limits[index], localInFlight[index], seen[index]) = (old.limits[oldIndex], old.localInFlight[oldIndex], old.seen[oldIndex])
+            (limits[index], localInFlight[index], seen[index]) = (
+                old.limits[oldIndex], old.localInFlight[oldIndex], old.seen[oldIndex]
+            )
         }
         policy.inheritState(from: old.policy, indices: indices)
         // Picks since the last report have not been reported yet.

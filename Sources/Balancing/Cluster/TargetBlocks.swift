@@ -31,7 +31,9 @@ struct TargetBlocks: Sendable {
                 slots: BackendSlotBlock(connectionPools, configured: Array(indices)),
                 salt: unsafeBitCast(salt, to: SIMD8<UInt16>.self)
             )
-            for connectionPool in connectionPools.indices where connectionPools[connectionPool] != nil { block.bias[connectionPool] = 0 }
+            for connectionPool in connectionPools.indices where connectionPools[connectionPool] != nil {
+                block.bias[connectionPool] = 0
+            }
             return block
         }
     }
@@ -41,7 +43,8 @@ struct TargetBlocks: Sendable {
     /// Only untried backends with a target and spare capacity count. ``TieBreaker`` derives the tie value from `(rank +
     /// U(0, 1)) / N`. Most blocks cannot win even with a draw of 0, so random numbers are drawn only for the rest. In a
     /// large tier, a pick scans a window of adjacent blocks from a random offset.
-    func least(inFar isFar: Bool, board: SharedTargetsReader, random: inout FastGenerator, tried: TriedIndices) -> Int? {
+    func least(inFar isFar: Bool, board: SharedTargetsReader, random: inout FastGenerator, tried: TriedIndices) -> Int?
+    {
         let numbers = isFar ? tiers.far : tiers.near
         var best = Best(bits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self))
         if numbers.count > Self.windowMax {

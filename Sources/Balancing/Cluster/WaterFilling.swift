@@ -11,7 +11,7 @@
 ///     p[s] = max(0, w[s] * level - (R[s] + a)) / M, the level being such that all p sum to 1
 ///
 /// and a pick takes the backend with the least `(own[s] + tie((rank[s] + U(0, 1)) / N)) / p[s]`, where the ranks
-/// (``MemberRanks``) keep nodes from breaking ties alike, and ``TieDraw`` lets idle backends win in the proportion of `p`.
+/// (``MemberRanks``) keep nodes from breaking ties alike, and ``TieBreaker`` lets idle backends win in the proportion of `p`.
 ///
 /// ## How one node uses it
 ///
@@ -183,7 +183,14 @@ package struct WaterFilling: Sendable {
     /// Applies a member's report, ignoring it unless the member is live.
     package mutating func receive(_ report: Report, from member: String, now: Duration) {
         advance(to: now)
-        others.receive(report, from: member, now: now, layout: layout, rates: holdTimes.rates, remoteInFlight: &remoteInFlight)
+        others.receive(
+            report,
+            from: member,
+            now: now,
+            layout: layout,
+            rates: holdTimes.rates,
+            remoteInFlight: &remoteInFlight
+        )
     }
 
     /// Records `count` completed local exchanges, with a total duration of `seconds`, at a backend's configured index.
@@ -266,7 +273,9 @@ package struct WaterFilling: Sendable {
         let seconds = Float((now - advancedAt) / .seconds(1))
         advancedAt = max(now, advancedAt)
         guard seconds > 0 else { return }
-        for number in remoteInFlight.indices { remoteInFlight[number] *= exponential(holdTimes.rates[number] * -seconds) }
+        for number in remoteInFlight.indices {
+            remoteInFlight[number] *= exponential(holdTimes.rates[number] * -seconds)
+        }
     }
 
     /// Recomputes the peers' estimate from their reports, so that rounding errors do not accumulate.

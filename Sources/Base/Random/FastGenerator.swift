@@ -10,7 +10,8 @@ package struct FastGenerator: RandomNumberGenerator, Sendable {
         // different words, so they are never all zero.
         let step: UInt64 = 0x9E37_79B9_7F4A_7C15
         self.state = (
-            HashMixer.mix(seed), HashMixer.mix(seed &+ step), HashMixer.mix(seed &+ 2 &* step), HashMixer.mix(seed &+ 3 &* step)
+            HashMixer.mix(seed), HashMixer.mix(seed &+ step), HashMixer.mix(seed &+ 2 &* step),
+            HashMixer.mix(seed &+ 3 &* step)
         )
     }
 

@@ -18,7 +18,8 @@ enum DNSHook {
     static func run(_ program: String, _ action: String, _ challenge: ACMEOrderMachine.ChallengeResponse) -> String? {
         let arguments = [program, action, "_acme-challenge.\(challenge.name).", challenge.record]
         let variables = [
-            "CERTBOT_DOMAIN=\(challenge.name)", "CERTBOT_VALIDATION=\(challenge.record)", "CERTBOT_TOKEN=\(challenge.token)",
+            "CERTBOT_DOMAIN=\(challenge.name)", "CERTBOT_VALIDATION=\(challenge.record)",
+            "CERTBOT_TOKEN=\(challenge.token)",
         ]
         return self.run(arguments, variables).map { "\(program) \(action): \($0)" }
     }

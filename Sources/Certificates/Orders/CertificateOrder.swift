@@ -3,7 +3,7 @@ import Base
 import Cryptography
 import Logging
 
-/// Orders one certificate or registers the account, by driving ``OrderMachine`` against the ACME server.
+/// Orders one certificate or registers the account, by driving ``ACMEOrderMachine`` against the ACME server.
 package struct CertificateOrder: Sendable {
     /// The time allowed for an order, excluding the time to provision challenges.
     private static let timeout = Duration.seconds(600)
@@ -38,7 +38,9 @@ package struct CertificateOrder: Sendable {
                 self.manager.logger.warning("ACME server rejected the email address", metadata: metadata)
             }
             if let dns = self.section.dns {
-                let (records, provisioned) = (DNSChallengeProvider(dns: dns, alias: self.manager.alias), challengeResponses)
+                let (records, provisioned) = (
+                    DNSChallengeProvider(dns: dns, alias: self.manager.alias), challengeResponses
+                )
                 // Use a separate task, since this one may be cancelled.
                 await Task { await records.cleanUp(provisioned) }.value
             }
@@ -76,12 +78,16 @@ package struct CertificateOrder: Sendable {
             account: ACMEAccountKey(key: accountKey, url: account?.url),
             email: self.section.email,
             registeredEmail: account?.email,
-            binding: try self.section.account.map { account throws(ACMEOrderMachine.Failure) in try Self.binding(account) },
+            binding: try self.section.account.map { account throws(ACMEOrderMachine.Failure) in
+                try Self.binding(account)
+            },
             goal: goal
         )
     }
 
-    private static func binding(_ account: ACMESettings.ExternalAccount) throws(ACMEOrderMachine.Failure) -> ACMEAccountKey.ExternalBinding {
+    private static func binding(_ account: ACMESettings.ExternalAccount) throws(ACMEOrderMachine.Failure)
+        -> ACMEAccountKey.ExternalBinding
+    {
         guard let bytes = try? FileContents(path: account.keyFile, maxSize: self.keySizeMax).bytes,
             let binding = ACMEAccountKey.ExternalBinding(keyID: account.keyID, text: bytes)
         else { throw ACMEOrderMachine.Failure(text: "\(account.keyFile) does not contain a base64 key") }
@@ -106,7 +112,10 @@ package struct CertificateOrder: Sendable {
     ) async throws(ACMEOrderMachine.Failure) -> CertificateStateMachine.Outcome {
         let acmeClient = ACMEClient(client: self.client)
         var end = ContinuousClock.now + Self.timeout
-        var progress = CertificateStateMachine.Progress(key: String(decoding: key.pem, as: UTF8.self), order: machine.order)
+        var progress = CertificateStateMachine.Progress(
+            key: String(decoding: key.pem, as: UTF8.self),
+            order: machine.order
+        )
         // Share the key, so that a member that resumes this order gets the same account or certificate.
         self.manager.report(.progress(self.job, progress))
         var (hasStarted, account) = (false, self.assignment.account)
@@ -168,18 +177,24 @@ package struct CertificateOrder: Sendable {
     ) async throws(ACMEOrderMachine.Failure) {
         if let dns = self.section.dns {
             try await DNSChallengeProvider(dns: dns, alias: self.manager.alias).present(challengeResponses)
-            for part in dns.propagationDelay.split(of: CertificateStateMachine.progressInterval) where !Task.isCancelled {
+            for part in dns.propagationDelay.split(of: CertificateStateMachine.progressInterval) where !Task.isCancelled
+            {
                 try? await Task.sleep(for: part)
                 // Other members would take the order over otherwise.
                 self.manager.report(.progress(self.job, progress))
             }
             return
         }
-        progress.keyAuthorizations = Dictionary(challengeResponses.map { ($0.lookupKey, $0.keyAuthorization) }) { first, _ in first }
+        progress.keyAuthorizations = Dictionary(challengeResponses.map { ($0.lookupKey, $0.keyAuthorization) }) {
+            first,
+            _ in first
+        }
         await self.manager.replicate(on: progress, of: self.job)
     }
 
-    private func issued(_ pem: [UInt8], _ key: SigningKey, by machine: ACMEOrderMachine) -> CertificateStateMachine.Outcome {
+    private func issued(_ pem: [UInt8], _ key: SigningKey, by machine: ACMEOrderMachine)
+        -> CertificateStateMachine.Outcome
+    {
         let account = machine.account.url ?? ""
         if let chain = self.section.chain, CertificateMetadata.topIssuerName(of: pem) != chain {
             self.manager.logger.warning(

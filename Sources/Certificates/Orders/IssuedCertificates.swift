@@ -115,7 +115,9 @@ package final class IssuedCertificates: Sendable {
     package var awaitsALPNChallenge: Bool { self.hasALPNChallenges.load(ordering: .acquiring) }
 
     /// Returns the TLS context of the pending TLS-ALPN-01 challenge for an SNI name, if any.
-    package func challengeContext(of name: String) -> NIOSSLContext? { self.state.withLockedValue { $0.alpnChallenges[name]?.context } }
+    package func challengeContext(of name: String) -> NIOSSLContext? {
+        self.state.withLockedValue { $0.alpnChallenges[name]?.context }
+    }
 
     /// Increases whenever the certificates change.
     var generation: Int { self.state.withLockedValue { $0.generation } }

@@ -40,7 +40,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     ///
     /// Failed handshakes are logged to `failures`, if given.
     ///
-    /// - Throws: ``TLSFault`` for an unusable file.
+    /// - Throws: ``TLSFileError`` for an unusable file.
     package init(_ configured: Pool.TLS, failures: FailureLog? = nil) throws {
         self.configured = configured
         self.failures = failures
@@ -95,7 +95,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     ///
     /// - Parameters:
     ///   - endpoint: The backend's configured address.
-    ///   - host: The request's host (``RequestedName``), used as SNI if the pool is configured that way.
+    ///   - host: The request's host (``BackendSNI``), used as SNI if the pool is configured that way.
     ///   - isStream: Whether the connection carries a TCP listener's stream.
     ///   - isHTTP1: Whether to use HTTP/1.1 regardless of the pool's protocol.
     /// - Returns: The first handler of the pipeline.
@@ -112,7 +112,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         if let anchors = current.anchors {
             return try NIOSSLClientHandler(context: context, serverHostname: sni) { chain, promise in
                 // NIOSSL verifies IP addresses itself.
-                let isNamed = sni.map { ServerNameIndex([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil }
+                let isNamed = sni.map {
+                    ServerNameIndex([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil
+                }
                 let isGood = isNamed != false && anchors.verify(chain, for: .server)
                 promise.succeed(isGood ? .certificateVerified : .failed)
             }
@@ -260,7 +262,9 @@ extension Pool.TLS {
         self.negotiatesProtocol ? ["h2", "http/1.1"] : [self.wantsHTTP2 ? "h2" : "http/1.1"]
     }
 
-    fileprivate var usesSystemTrustStore: Bool { self.verifies && self.caFile == nil && self.supplied?.caCertificates == nil }
+    fileprivate var usesSystemTrustStore: Bool {
+        self.verifies && self.caFile == nil && self.supplied?.caCertificates == nil
+    }
 
     /// The files to watch, including the system CA bundle if it is used.
     fileprivate var files: [String] {

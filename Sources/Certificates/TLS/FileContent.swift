@@ -10,7 +10,7 @@ package struct FileContent: Sendable {
 
     /// Reads a file; blocks, so never on an event loop.
     ///
-    /// - Throws: ``TLSFault`` when it cannot be read or is too large.
+    /// - Throws: ``TLSFileError`` when it cannot be read or is too large.
     package init(path: String, sizeMax: Int = Self.sizeMax) throws(TLSFileError) {
         do throws(FileReadError) {
             // Only a regular file will do, since files in use are read several times.
@@ -18,7 +18,9 @@ package struct FileContent: Sendable {
             self.bytes = file.bytes
             self.stamp = FileStamp(file.status)
         } catch {
-            guard case .system(let code) = error else { throw TLSFileError(path, "is not a regular file; check the path") }
+            guard case .system(let code) = error else {
+                throw TLSFileError(path, "is not a regular file; check the path")
+            }
             throw .unreadable(path, code)
         }
         guard self.bytes.count <= sizeMax else {

@@ -34,7 +34,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         let allowedNames: ServerNameIndex?
         /// Chooses among the certificates by the client's ClientHello; nil where there is only one.
         package let selector: CertificateSelector?
-        /// The TLS contexts of ``CertificateChoice/alternatives``, by certificate index.
+        /// The TLS contexts of ``CertificateSelector/alternatives``, by certificate index.
         package let alternateContexts: [Int: NIOSSLContext]
         /// The ``IssuedCertificates/generation`` that this snapshot was built from.
         var generation: Int
@@ -66,7 +66,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// `issued` holds the ACME certificates. If `previous`, the state before a reload, has the same settings, clients
     /// can still resume their TLS sessions.
     ///
-    /// - Throws: ``TLSFault`` for an unusable file.
+    /// - Throws: ``TLSFileError`` for an unusable file.
     package init(
         _ configured: Listener.TLS,
         issued: IssuedCertificates = IssuedCertificates(),
@@ -228,7 +228,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         identities += named
         let caCertificates = try configured.clientCertificates.map { try TLSIdentity.chain(of: $0.caFile) } ?? []
         let revocations = try configured.clientCertificates.flatMap { try CRLStore($0, caCertificates) }
-        if var previous, isReusable, previous.caCertificates == caCertificates, previous.identities.count == identities.count,
+        if var previous, isReusable, previous.caCertificates == caCertificates,
+            previous.identities.count == identities.count,
             zip(previous.identities, identities).allSatisfy({ $0.isSame(as: $1) })
         {
             previous.generation = generation
@@ -241,7 +242,11 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         let selector = identities.count > 1 ? CertificateSelector(identities, ciphers: configured.ciphers) : nil
         var alternateContexts: [Int: NIOSSLContext] = [:]
         for index in selector?.alternatives ?? [] {
-            alternateContexts[index] = try self.context(configured, identities: [identities[index]], caCertificates: caCertificates)
+            alternateContexts[index] = try self.context(
+                configured,
+                identities: [identities[index]],
+                caCertificates: caCertificates
+            )
         }
         return Snapshot(
             identities: identities,

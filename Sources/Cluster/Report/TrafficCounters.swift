@@ -14,7 +14,7 @@ package struct TrafficCount: Sendable, Equatable {
 
     package var direction: Direction
     package var transport: Transport
-    /// The outcome: `taken`, `sent`, `failed`, `timeout`, `refused`, or the name of a ``PacketFault``.
+    /// The outcome: `taken`, `sent`, `failed`, `timeout`, `refused`, or the name of a ``PacketDropReason``.
     package var outcome: String
     package var packets: UInt64
     /// The byte count, excluding lower-layer headers.
@@ -58,7 +58,8 @@ struct TrafficCounters {
 
     /// All combinations that can occur, in the order of reports.
     private static let keys: [Key] = TrafficCount.Transport.allCases.flatMap { transport in
-        let incoming: [Outcome] = [.accepted, .rejected, .failed, .timeout] + PacketDropReason.allCases.map { .dropped($0) }
+        let incoming: [Outcome] =
+            [.accepted, .rejected, .failed, .timeout] + PacketDropReason.allCases.map { .dropped($0) }
         let outgoing: [Outcome] = [.sent, .failed, .timeout]
         return incoming.map { Key(direction: .in, transport: transport, outcome: $0) }
             + outgoing.map { Key(direction: .out, transport: transport, outcome: $0) }

@@ -37,7 +37,9 @@ extension ClusterRunner {
         else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: [UInt8]?.self)
         self.certificateRequests[name] = PendingCertificateRequest(seal: seal, promise: promise)
-        let timer = self.eventLoop.scheduleTask(in: Self.certificateTimeout) { self.completeCertificateRequest(nil, of: name) }
+        let timer = self.eventLoop.scheduleTask(in: Self.certificateTimeout) {
+            self.completeCertificateRequest(nil, of: name)
+        }
         promise.futureResult.whenComplete { _ in timer.cancel() }
         self.feed(.requestCertificates(of: name, question: seal.publicKey + request))
         return promise.futureResult

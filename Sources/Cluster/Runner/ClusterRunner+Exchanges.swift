@@ -7,8 +7,9 @@ extension ClusterRunner {
     /// Sends a request to another member, and reports the result to the gossip machine.
     func exchange(_ id: UInt64, with address: PeerAddress, _ payload: [UInt8]) {
         let end = GossipEvent.exchangeEnded(id: id, response: nil, sender: nil)
-        // The unspecified address is a placeholder for seeds that are not known yet (``SeedBook``).
-        guard !address.isUnspecified, self.lifecycle != .closed, let (request, mark) = self.sealer.request(payload) else {
+        // The unspecified address is a placeholder for seeds that are not known yet (``SeedTable``).
+        guard !address.isUnspecified, self.lifecycle != .closed, let (request, mark) = self.sealer.request(payload)
+        else {
             return self.feed(end)
         }
         let isBegun = self.client.begin(
@@ -83,7 +84,9 @@ extension ClusterRunner {
     private func recordMissingResponse(by address: PeerAddress) {
         guard !self.isJoined || self.isAlone else { return }
         self.missingResponses[address, default: 0] += 1
-        guard self.missingResponses[address] == 2, self.missingResponses.values.count(where: { $0 >= 2 }) == 1 else { return }
+        guard self.missingResponses[address] == 2, self.missingResponses.values.count(where: { $0 >= 2 }) == 1 else {
+            return
+        }
         self.logger.warning(
             """
             a member closes connections without responding: this node has a different key (cluster.key_file) or \

@@ -10,7 +10,8 @@ extension ClusterRunner {
 
     func receive(_ datagram: AddressedEnvelope<ByteBuffer>) {
         let count = datagram.data.readableBytes
-        guard self.lifecycle != .idle, self.lifecycle != .closed, let source = PeerAddress(datagram.remoteAddress) else { return }
+        guard self.lifecycle != .idle, self.lifecycle != .closed, let source = PeerAddress(datagram.remoteAddress)
+        else { return }
         // A packet that is too long was truncated by the read, so it is not worth copying.
         guard count <= PacketSealer.packetMax else {
             return self.drop(.oversized, .udp, source: source, bytes: count)
@@ -47,7 +48,7 @@ extension ClusterRunner {
     private var payloadMax: Int { PacketSealer.payloadMax(name: self.local.name) }
 
     func send(_ payload: [UInt8], to address: PeerAddress) {
-        // The unspecified address is a placeholder for seeds that are not known yet (``SeedBook``).
+        // The unspecified address is a placeholder for seeds that are not known yet (``SeedTable``).
         guard !address.isUnspecified else { return }
         guard let target = self.addresses?.target(address) else {
             // The socket lacks the address's IP version; the machine knows that, and has reported it to the operator.
@@ -78,7 +79,9 @@ extension ClusterRunner {
         self.traffic.count(.in, transport, .dropped(reason), bytes: bytes)
         // If a seed's address leads to this node itself, it receives its own packets now and then.
         guard reason != .fromSelf else { return }
-        if let source, let problem = SeedDiagnostics.Problem(reason, transport) { self.recordContact(problem, at: source) }
+        if let source, let problem = SeedDiagnostics.Problem(reason, transport) {
+            self.recordContact(problem, at: source)
+        }
         self.log.write(
             .dropped(reason, transport, source: source?.bytes ?? []),
             .warning,

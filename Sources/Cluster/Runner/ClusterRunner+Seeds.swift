@@ -73,7 +73,8 @@ extension ClusterRunner {
         }
         for (seed, addresses, _) in self.seeds.all where addresses.contains(where: self.isLive) {
             let name = Self.name(of: seed)
-            guard self.loggedSeedProblems.contains(where: { $0.name == name }), !missing.contains(where: { $0.name == name })
+            guard self.loggedSeedProblems.contains(where: { $0.name == name }),
+                !missing.contains(where: { $0.name == name })
             else { continue }
             self.logger.notice("seed rejoined the cluster", metadata: ["seed": "\(name)"])
         }

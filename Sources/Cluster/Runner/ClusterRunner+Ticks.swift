@@ -31,7 +31,8 @@ extension ClusterRunner {
     private func tick() {
         guard self.lifecycle == .running else { return }
         let now = self.now
-        let isDue = self.healthReportsAt.map { now + self.settings.gossipInterval > $0 + Self.healthReportsInterval } ?? true
+        let isDue =
+            self.healthReportsAt.map { now + self.settings.gossipInterval > $0 + Self.healthReportsInterval } ?? true
         if self.areHealthReportsStale || isDue {
             self.areHealthReportsStale = false
             self.healthReportsAt = now
@@ -59,7 +60,8 @@ extension ClusterRunner {
         self.nextAddressCheck = began + Self.addressCheckInterval.upperBound
         self.seedLookup.look(up: []).whenSuccess { result in
             let pause = (self.now - began) * 50
-            self.nextAddressCheck = self.now + min(max(pause, Self.addressCheckInterval.lowerBound), Self.addressCheckInterval.upperBound)
+            self.nextAddressCheck =
+                self.now + min(max(pause, Self.addressCheckInterval.lowerBound), Self.addressCheckInterval.upperBound)
             // Checked even if the addresses have not changed since the last time: a new address may appear before the routes for
             // it.
             let isLost = self.addresses.map { $0.isLost(among: result.hostAddresses) } ?? false
@@ -87,11 +89,18 @@ extension ClusterRunner {
     }
 
     private func logIfSeedsUnreachable() {
-        guard self.lifecycle == .running, let addresses = self.addresses, self.seeds.isUnreachable(from: addresses) else {
+        guard self.lifecycle == .running, let addresses = self.addresses, self.seeds.isUnreachable(from: addresses)
+        else {
             return
         }
         let bound: Logger.Metadata = ["address": "\(addresses.bound.text)"]
-        self.log.write(.seedsUnreachable, .error, "cluster.address cannot reach any seed; [::] reaches all", bound, now: self.now)
+        self.log.write(
+            .seedsUnreachable,
+            .error,
+            "cluster.address cannot reach any seed; [::] reaches all",
+            bound,
+            now: self.now
+        )
     }
 
     /// Applies newly resolved seed and host addresses.

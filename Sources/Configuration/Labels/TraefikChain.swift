@@ -92,7 +92,9 @@ struct TraefikChain {
         case "redirectregex": redirectByRegex(options, &site)
         case "stripprefix":
             for option in options where option.subkey == "prefixes" {
-                strippedPrefixes += option.value.commaSeparatedValues.map { (MatchBuilder.withoutTrailingSlash($0), option.label) }
+                strippedPrefixes += option.value.commaSeparatedValues.map {
+                    (MatchBuilder.withoutTrailingSlash($0), option.label)
+                }
             }
         case "addprefix":
             for option in options where option.subkey == "prefix" {
@@ -112,7 +114,11 @@ struct TraefikChain {
 
     /// Adds a route for the same requests before this one.
     mutating func prependRoute(for match: Match? = nil, _ change: (inout LabelSettings) -> Void) {
-        var route = LabelRoute(name: self.route.name, listeners: self.route.listeners, hasInvalidMatch: self.route.hasInvalidMatch)
+        var route = LabelRoute(
+            name: self.route.name,
+            listeners: self.route.listeners,
+            hasInvalidMatch: self.route.hasInvalidMatch
+        )
         set(match ?? self.match, of: &route)
         change(&route.keys)
         precedingRoutes.append(route)

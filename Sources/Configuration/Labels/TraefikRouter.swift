@@ -75,8 +75,9 @@ struct TraefikRouter {
     }
 
     /// Matches for the paths that Traefik's `PathPrefix` covers and `path_prefix` does not, such as `/admin.php` for `/admin`.
-    private static func stringPrefixMatches(of rule: ConditionExpression, beyond matches: [Match]) -> [(Match, prefix: String?)]
-    {
+    private static func stringPrefixMatches(of rule: ConditionExpression, beyond matches: [Match]) -> [(
+        Match, prefix: String?
+    )] {
         let conditions = (rule.alternatives() ?? []).joined().compactMap(\.self)
         let prefixes = conditions.filter { $0.subject == .path }.flatMap(\.patterns).filter { $0.kind == .prefix }
         var found: [(Match, prefix: String?)] = []
@@ -94,10 +95,13 @@ struct TraefikRouter {
         return found + exact.filter { !known.contains($0) }.map { ($0, nil) }
     }
 
-    private static func expression(of rule: Option?, named name: String) throws(TraefikRule.ParseError) -> ConditionExpression {
+    private static func expression(of rule: Option?, named name: String) throws(TraefikRule.ParseError)
+        -> ConditionExpression
+    {
         guard let rule else {
             throw TraefikRule.ParseError(
-                text: "the router \(DiagnosticText.quoted(name)) has no rule; add traefik.http.routers.\(DiagnosticText.sanitized(name)).rule"
+                text:
+                    "the router \(DiagnosticText.quoted(name)) has no rule; add traefik.http.routers.\(DiagnosticText.sanitized(name)).rule"
             )
         }
         return try TraefikRule.expression(of: rule.value).resolved(ConditionExpression.ListenerInfo())

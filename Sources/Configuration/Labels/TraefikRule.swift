@@ -16,7 +16,9 @@ struct TraefikRule {
         let isQuoted = text.count > 1 && text.first == text.last && ["\"", "'"].contains(text.first)
         var rule = Self(rest: isQuoted ? text.dropFirst().dropLast() : text[...])
         let expression = try rule.alternatives()
-        guard rule.next == nil else { throw ParseError(text: "has a syntax error at \(DiagnosticText.quoted(String(rule.rest)))") }
+        guard rule.next == nil else {
+            throw ParseError(text: "has a syntax error at \(DiagnosticText.quoted(String(rule.rest)))")
+        }
         return expression
     }
 
@@ -94,7 +96,9 @@ struct TraefikRule {
 
     private static func condition(_ name: String, _ values: [String]) throws(ParseError) -> ConditionExpression {
         /// Builds a condition from a name and a value.
-        func named(_ subject: (String) -> Condition.Subject, _ kind: Pattern.Kind) throws(ParseError) -> ConditionExpression {
+        func named(_ subject: (String) -> Condition.Subject, _ kind: Pattern.Kind) throws(ParseError)
+            -> ConditionExpression
+        {
             // Older Traefik versions use a single `name=value` argument.
             let parts = values.count == 1 ? values[0].split(separator: "=", maxSplits: 1).map(String.init) : values
             guard parts.count == 2 else { throw ParseError(text: "\(name) needs a name and a value") }

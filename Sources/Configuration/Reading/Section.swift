@@ -45,7 +45,9 @@ struct Section {
     }
 
     private static func hint(for key: String, among keys: [String], report: ValidationReport) -> String {
-        if let name = KeySynonyms.name(for: key, among: keys) { return "; did you mean \(DiagnosticText.quoted(name))?" }
+        if let name = KeySynonyms.name(for: key, among: keys) {
+            return "; did you mean \(DiagnosticText.quoted(name))?"
+        }
         if let remedy = Self.spaceRemedy(key, among: keys) { return "; \(remedy)" }
         return report.hint(for: key, among: keys, otherwise: "known keys are \(keys.joined(separator: ", "))")
     }

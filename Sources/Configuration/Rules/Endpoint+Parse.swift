@@ -56,7 +56,9 @@ extension Endpoint {
 
     private static func unixPath(_ path: String) throws(AddressParseError) -> String {
         guard path.hasPrefix("/"), path.utf8.count > 1 else {
-            throw AddressParseError(remedy: "the path of a Unix socket must be absolute, such as unix:/run/apus/app.sock")
+            throw AddressParseError(
+                remedy: "the path of a Unix socket must be absolute, such as unix:/run/apus/app.sock"
+            )
         }
         guard path.utf8.count <= unixPathLimit else {
             throw AddressParseError(remedy: "the path of a Unix socket has at most \(unixPathLimit) bytes")

@@ -43,7 +43,12 @@ struct AccessSettings: Sendable, Equatable {
         addsRequestID = section.read("request_id", default: addsRequestID) { $0.boolean() }
     }
 
-    private static func read(_ field: ConfigurationValue, _ key: String, pools: PoolNames, within outer: Route.AuthenticationMethod?)
+    private static func read(
+        _ field: ConfigurationValue,
+        _ key: String,
+        pools: PoolNames,
+        within outer: Route.AuthenticationMethod?
+    )
         -> Route.AuthenticationMethod?
     {
         let oidc: Route.OIDC? = if case .oidc(let oidc) = outer { oidc } else { nil }

@@ -32,7 +32,9 @@ extension Pool {
                 if let other = addresses[identity] {
                     field.fail("\(other) has the same address; remove one, or add their weights")
                 } else if let other = names[backend.name] {
-                    field.fail("\(other) has the same name \(DiagnosticText.quoted(backend.name)); give each a unique name")
+                    field.fail(
+                        "\(other) has the same name \(DiagnosticText.quoted(backend.name)); give each a unique name"
+                    )
                 }
                 addresses[identity] = addresses[identity] ?? field.path
                 names[backend.name] = names[backend.name] ?? field.path

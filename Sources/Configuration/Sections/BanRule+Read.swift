@@ -64,7 +64,9 @@ extension BanRule {
         window = section.read("within", default: window) { $0.duration(in: .seconds(1) ... .seconds(86_400)) }
         duration = section.read("for", default: duration) { $0.duration(in: Self.durations) }
         maxDuration = section.read("max", default: max(maxDuration, duration)) { $0.duration(in: Self.durations) }
-        if maxDuration < duration { section.field("max")?.fail("is shorter than the first ban; raise it, or lower for") }
+        if maxDuration < duration {
+            section.field("max")?.fail("is shorter than the first ban; raise it, or lower for")
+        }
         key = section.readOptional("key", Pool.HashKey.read).flatMap { $0 == .clientIP ? nil : $0 }
         if key == .path { section.field("key")?.fail("would block a path for all clients; use a header or a cookie") }
     }

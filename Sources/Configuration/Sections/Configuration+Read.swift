@@ -24,8 +24,14 @@ extension Configuration {
         let health = section.readOptional("health", Health.read)
         let cluster = section.readOptional("cluster", Cluster.read)
         let adminAddresses = (written?.addresses ?? []) + [metrics].compactMap { $0 }
-        AddressConflictChecker(section, listeners: listeners, health: health, adminAddresses: adminAddresses, cluster: cluster?.address)
-            .check()
+        AddressConflictChecker(
+            section,
+            listeners: listeners,
+            health: health,
+            adminAddresses: adminAddresses,
+            cluster: cluster?.address
+        )
+        .check()
         InstancePortChecker(
             section,
             listeners: listeners,
@@ -94,7 +100,9 @@ extension Configuration {
         _ = section.required("pools", "name at least one pool and its backends")
     }
 
-    private static func readListeners(_ section: Section, pools: PoolNames) -> [(listener: Listener, field: ConfigurationValue)] {
+    private static func readListeners(_ section: Section, pools: PoolNames) -> [(
+        listener: Listener, field: ConfigurationValue
+    )] {
         let purpose = "name at least one listener and its address"
         let field = section.awaitsRollout ? section.field("listeners") : section.required("listeners", purpose)
         return (field?.namedEntries("listeners", limit: listenerLimit) ?? []).compactMap { entry in

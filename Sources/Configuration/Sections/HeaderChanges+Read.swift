@@ -58,7 +58,8 @@ enum HeaderContext {
         case (.request, "host"): return "host cannot be changed here; use rewrite: {host: ...}"
         case (.request, "expect"), (.healthCheck, "expect"): return "expect cannot be changed; leave it out"
         case (.healthCheck, "host"): return "host cannot be set in headers; use the host key"
-        case (.traceExport, "host"), (.traceExport, "content-type"), (.listFetch, "host"), (.listFetch, "accept-encoding"),
+        case (.traceExport, "host"), (.traceExport, "content-type"), (.listFetch, "host"),
+            (.listFetch, "accept-encoding"),
             (.listFetch, "range"), (.listFetch, "if-none-match"), (.listFetch, "if-modified-since"):
             return "\(lower) is set by Apus; leave it out"
         case (.directResponse, "date"): return "date is set by Apus; leave it out"

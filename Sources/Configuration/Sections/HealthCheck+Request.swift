@@ -71,7 +71,8 @@ extension HealthCheck {
         return nil
     }
 
-    static func readStatuses(_ field: ConfigurationValue, in range: ClosedRange<Int> = statusRange) -> ClosedRange<Int>? {
+    static func readStatuses(_ field: ConfigurationValue, in range: ClosedRange<Int> = statusRange) -> ClosedRange<Int>?
+    {
         if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number...number }
         if let text = field.value.scalar {
             let parts = text.split(separator: "-", omittingEmptySubsequences: false)

@@ -59,6 +59,7 @@ extension ConfigurationValue {
     fileprivate func unknownMapMessage(_ name: String) -> String {
         let start = "no map is named \(DiagnosticText.quoted(name))"
         if report.maps.isEmpty { return start + "; add it to maps" }
-        return start + report.hint(for: name, among: report.maps, otherwise: "maps are \(DiagnosticText.choice(report.maps))")
+        return start
+            + report.hint(for: name, among: report.maps, otherwise: "maps are \(DiagnosticText.choice(report.maps))")
     }
 }

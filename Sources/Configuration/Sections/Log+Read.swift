@@ -67,7 +67,9 @@ extension Configuration.Log.AccessFormat {
         }
         let foreign = NginxLogVariables.find(in: text)
         guard text.contains("${") else {
-            let near = NameSuggestion.closest(text, among: ["json", "combined"]).map { "did you mean \(DiagnosticText.quoted($0))?" }
+            let near = NameSuggestion.closest(text, among: ["json", "combined"]).map {
+                "did you mean \(DiagnosticText.quoted($0))?"
+            }
             field.failExpecting(expected, remedy: foreign.first.map(Self.hint) ?? near)
             return nil
         }
@@ -91,7 +93,9 @@ extension Configuration.Log.AccessFormat {
         for name in template.unknownNames {
             let near = NameSuggestion.closest(name, among: names).map { "did you mean \(DiagnosticText.quoted($0))?" }
             let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
-            field.fail("\(DiagnosticText.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")")
+            field.fail(
+                "\(DiagnosticText.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")"
+            )
         }
         field.checkMaps(in: template)
         for case .value(.group(let group), _) in template.parts {

@@ -60,7 +60,9 @@ extension Pool {
 
     /// Warns if requests use their host for SNI, but the health check has no host.
     private func warnOfCheckWithoutHost(_ section: Section) {
-        guard let tls = self.tls, tls.usesRequestHostForSNI, tls.verifies, let check = self.healthCheck, check.port == nil else {
+        guard let tls = self.tls, tls.usesRequestHostForSNI, tls.verifies, let check = self.healthCheck,
+            check.port == nil
+        else {
             return
         }
         if case .http(let request) = check.kind, request.host != nil { return }

@@ -5,7 +5,9 @@ extension RateLimit {
     static func read(_ field: ConfigurationValue) -> Self? { read(field, of: "requests", key: Pool.HashKey.read) }
 
     /// Parses a limit in any unit, such as `connections`, with a custom parser for `key`.
-    static func read(_ field: ConfigurationValue, of unit: String, key readKey: (ConfigurationValue) -> Pool.HashKey?) -> Self? {
+    static func read(_ field: ConfigurationValue, of unit: String, key readKey: (ConfigurationValue) -> Pool.HashKey?)
+        -> Self?
+    {
         guard let section = Section(field, keys: [unit, "per", "burst", "key", "except"]) else { return nil }
         let number = section.required(unit, "the number allowed per period, such as 100")
         let period = section.read("per", default: .seconds(1)) { $0.duration(in: periodRange) }

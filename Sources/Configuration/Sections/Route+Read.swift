@@ -7,7 +7,9 @@ extension Route {
     /// Parses an entry of `routes` and whether it is a catch-all.
     ///
     /// `access` holds the settings inherited from the listener.
-    static func read(_ field: ConfigurationValue, pools: PoolNames, access: AccessSettings) -> (route: Route, isCatchAll: Bool)? {
+    static func read(_ field: ConfigurationValue, pools: PoolNames, access: AccessSettings) -> (
+        route: Route, isCatchAll: Bool
+    )? {
         let keys = ["match"] + targetKeys + actionKeys + ResponseSettings.keys + AccessSettings.names
         guard let section = Section(field, keys: keys) else { return nil }
         var match = Match()
@@ -57,7 +59,9 @@ extension Route {
         return match
     }
 
-    private static func unique<Value: Hashable>(_ fields: [ConfigurationValue]?, _ read: (ConfigurationValue) -> Value?) -> [Value] {
+    private static func unique<Value: Hashable>(_ fields: [ConfigurationValue]?, _ read: (ConfigurationValue) -> Value?)
+        -> [Value]
+    {
         var seen: Set<Value> = []
         return (fields ?? []).compactMap { field in
             guard let value = read(field) else { return nil }
@@ -72,7 +76,10 @@ extension Route {
     private static func readMethod(_ field: ConfigurationValue) -> String? {
         guard let method = field.text(expecting: "a method such as GET") else { return nil }
         guard NameSyntax.isToken(method) else {
-            field.failExpecting("a method such as GET", remedy: DiagnosticText.list(in: method).map { "write a list: \($0)" })
+            field.failExpecting(
+                "a method such as GET",
+                remedy: DiagnosticText.list(in: method).map { "write a list: \($0)" }
+            )
             return nil
         }
         if method.contains("*") { field.warn("* is taken literally; leave methods out to match all of them") }
@@ -84,7 +91,8 @@ extension Route {
         return method
     }
 
-    private static func readNamed(_ field: ConfigurationValue?, what: String, name: (String) -> String?) -> [NamedValue] {
+    private static func readNamed(_ field: ConfigurationValue?, what: String, name: (String) -> String?) -> [NamedValue]
+    {
         var seen: Set<String> = []
         return (field?.namedEntries("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
             let value = Value.read(entry.field)

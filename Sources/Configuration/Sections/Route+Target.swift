@@ -30,11 +30,15 @@ extension Route {
         if let field = section.field("pool") {
             targets.append(pools.mappedTarget(by: field) ?? .pool(pools.index(field) ?? 0))
         }
-        if let field = section.field("pools") { targets.append(.split(readWeightedTargets(field, pools: pools), key: key)) }
+        if let field = section.field("pools") {
+            targets.append(.split(readWeightedTargets(field, pools: pools), key: key))
+        }
         if let field = section.field("redirect") {
             targets.append(.redirect(Redirect.read(field, match: match) ?? Redirect()))
         }
-        if let field = section.field("respond") { targets.append(.respond(DirectResponse.read(field) ?? DirectResponse())) }
+        if let field = section.field("respond") {
+            targets.append(.respond(DirectResponse.read(field) ?? DirectResponse()))
+        }
         if targets.isEmpty {
             guard section.field("files") == nil else { return .respond(notFoundResponse) }
             _ = section.required("pool", "the route's target, unless it has pools, redirect, respond or files")

@@ -15,7 +15,9 @@ extension Route {
                 // In bodies and headers, `$1` may be a price.
                 let hasGroups = hasPathRegex || key == "redirect" || key == "rewrite"
                 for variable in VariableSynonyms.find(in: text, hasGroups: hasGroups) {
-                    field.warn("\(DiagnosticText.quoted(variable.written)) is taken literally; write ${\(variable.name)}")
+                    field.warn(
+                        "\(DiagnosticText.quoted(variable.written)) is taken literally; write ${\(variable.name)}"
+                    )
                 }
                 Self.check(Template(text), at: field, hasPathRegex: hasPathRegex)
             }

@@ -113,7 +113,9 @@ extension Route.Value {
     /// Reads a condition on a value: the value itself, or a mapping with one of `exact`, `prefix`, `regex`, `present`.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping(let entries) = field.value else {
-            return field.exactMatchText(expecting: "a value, or one of exact, prefix, regex and present").map(Self.exact)
+            return field.exactMatchText(expecting: "a value, or one of exact, prefix, regex and present").map(
+                Self.exact
+            )
         }
         guard let section = Section(field, keys: ["exact", "prefix", "regex", "present"]) else { return nil }
         guard entries.count == 1 else {

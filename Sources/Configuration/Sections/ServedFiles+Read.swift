@@ -50,7 +50,8 @@ extension Route.Files {
         let expected = "a path below the directory such as ${path}, ${path}.html or /index.html"
         guard let tryPath = field.text(expecting: expected) else { return nil }
         let fixed = tryPath.split(separator: pathVariable, omittingEmptySubsequences: false)
-        guard tryPath.hasPrefix("/") || tryPath.hasPrefix(pathVariable), fixed.count <= 2, NameSyntax.isPrintable(tryPath),
+        guard tryPath.hasPrefix("/") || tryPath.hasPrefix(pathVariable), fixed.count <= 2,
+            NameSyntax.isPrintable(tryPath),
             !fixed.contains(where: { $0.contains("${") || $0.split(separator: "/").contains("..") })
         else {
             field.failExpecting(expected)

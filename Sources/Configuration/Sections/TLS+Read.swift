@@ -29,7 +29,8 @@ extension Listener.TLS {
         ]
         guard let section = Section(field, keys: keys) else { return nil }
         let auto = section.field("auto")
-        let automatic = auto.map { readAutomatic($0, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes) } ?? []
+        let automatic =
+            auto.map { readAutomatic($0, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes) } ?? []
         let followsRoutes = auto.map(Self.usesRouteHosts) ?? false
         let purpose = "a listener with tls needs at least one, such as {certificate: FILE, key: FILE}, or auto"
         let needsFiles = automatic.isEmpty && !(followsRoutes && acceptsDynamicRoutes) && !sources.contains(.kubernetes)

@@ -69,7 +69,9 @@ extension ValueMap {
         func chain(from map: ValueMap) -> [String]? {
             for next in map.dependencies {
                 if next == name { return [map.name, next] }
-                guard seen.insert(next).inserted, let other = maps[next], let rest = chain(from: other) else { continue }
+                guard seen.insert(next).inserted, let other = maps[next], let rest = chain(from: other) else {
+                    continue
+                }
                 return [map.name] + rest
             }
             return nil

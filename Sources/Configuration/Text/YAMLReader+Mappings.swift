@@ -9,7 +9,9 @@ extension YAMLReader {
     }
 
     /// The entries of a mapping, keeping the last of any duplicate key.
-    mutating func entries(of pairs: [(key: YAMLNode, value: YAMLNode)], path: String, depth: Int) -> [ConfigurationTree.Entry] {
+    mutating func entries(of pairs: [(key: YAMLNode, value: YAMLNode)], path: String, depth: Int) -> [ConfigurationTree
+        .Entry]
+    {
         var written: [RawEntry] = []
         // Read in source order, since an alias may refer to any earlier anchor.
         for (key, value) in pairs {

@@ -1,4 +1,4 @@
-/// Builds the ``Tree`` of a configuration file and reports unsupported YAML features.
+/// Builds the ``ConfigurationTree`` of a configuration file and reports unsupported YAML features.
 ///
 /// There is no implicit typing: `on`, `010` and `1:30` stay strings.
 struct YAMLReader {
@@ -34,7 +34,9 @@ struct YAMLReader {
         do throws(YAMLFailure) {
             guard let root = try YAMLComposer.root(of: yaml) else {
                 // An included file may have nothing but comments.
-                if source > 0 { return ConfigurationTree(value: .mapping([]), location: SourceLocation(line: 1, column: 1)) }
+                if source > 0 {
+                    return ConfigurationTree(value: .mapping([]), location: SourceLocation(line: 1, column: 1))
+                }
                 report.add("is empty; it needs at least listeners and pools")
                 return nil
             }
@@ -96,7 +98,9 @@ struct YAMLReader {
     }
 
     /// Resolves an alias.
-    private mutating func value(named name: String, path: String, at location: SourceLocation, depth: Int) -> ConfigurationTree.Value {
+    private mutating func value(named name: String, path: String, at location: SourceLocation, depth: Int)
+        -> ConfigurationTree.Value
+    {
         guard let anchored = anchors[name] else {
             report.add(
                 "no earlier anchor is named &\(DiagnosticText.sanitized(name)); put text that begins with * in quotes",
@@ -139,7 +143,11 @@ struct YAMLReader {
         case nil, "tag:yaml.org,2002:str", "tag:yaml.org,2002:seq", "tag:yaml.org,2002:map":
             return true
         case let tag?:
-            report.add("tags are not supported; remove \(DiagnosticText.quoted(tag))", path: path, at: sourceLocation(of: node))
+            report.add(
+                "tags are not supported; remove \(DiagnosticText.quoted(tag))",
+                path: path,
+                at: sourceLocation(of: node)
+            )
             return false
         }
     }

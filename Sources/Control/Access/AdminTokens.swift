@@ -23,14 +23,16 @@ package final class AdminTokens: Sendable {
         return { self.tokens.withLock { $0 = tokens } }
     }
 
-    /// Whether the `Authorization` header contains a valid token (RFC 6750, section 2.1).
+    /// Whether the `ACMEAuthorization` header contains a valid token (RFC 6750, section 2.1).
     func accepts(_ authorization: [String]) -> Bool {
         guard authorization.count == 1 else { return false }
         let parts = authorization[0].split(separator: " ", maxSplits: 1)
         guard parts.count == 2, parts[0].lowercased() == "bearer" else { return false }
         let given = Array(parts[1].drop { $0 == " " }.utf8)
         // All tokens are compared, even after one has matched.
-        return tokens.withLock { $0 }.reduce(false) { found, expected in Self.constantTimeEquals(expected, given) || found }
+        return tokens.withLock { $0 }.reduce(false) { found, expected in
+            Self.constantTimeEquals(expected, given) || found
+        }
     }
 
     /// Compares in a time that depends only on the length of `given`, so timing does not leak where the values differ.

@@ -31,7 +31,9 @@ enum RequestRoutes {
             throw Rejection(.badRequest, "watch must be a number of your choice, the same in each poll")
         }
         var filter = RequestFilter()
-        (filter.watchID, filter.pool, filter.path, filter.client) = (watch, query["pool"], query["path"], query["client"])
+        (filter.watchID, filter.pool, filter.path, filter.client) = (
+            watch, query["pool"], query["path"], query["client"]
+        )
         if let client = filter.client, IPNetwork(client) == nil {
             throw Rejection(.badRequest, "client must be an address, or a network such as 192.0.2.0/24")
         }

@@ -25,7 +25,8 @@ package struct BackendCommand: Sendable, Equatable {
         var isReset: Bool { self == .weight(nil) || self == .drain(false) }
     }
 
-    package init(pool: String, backend: String, change: Change, expires: Duration? = nil, survivesRemoval: Bool = false) {
+    package init(pool: String, backend: String, change: Change, expires: Duration? = nil, survivesRemoval: Bool = false)
+    {
         self.pool = pool
         self.backend = backend
         self.change = change

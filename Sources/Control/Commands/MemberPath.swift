@@ -1,4 +1,4 @@
-/// The admin API path `/v1/members/{member}`, percent-encoded by ``PathName``.
+/// The admin API path `/v1/members/{member}`, percent-encoded by ``AdminPathSegment``.
 enum MemberPath {
     private static let prefix = "/v1/members/"
 
@@ -8,7 +8,9 @@ enum MemberPath {
     static func text(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) }
 
     static func name(in path: String) throws(CommandBody.ParseError) -> String {
-        guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count)) else { throw AdminPathSegment.decodingError }
+        guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count)) else {
+            throw AdminPathSegment.decodingError
+        }
         return name
     }
 }

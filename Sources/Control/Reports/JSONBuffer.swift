@@ -132,7 +132,10 @@ struct JSONBuffer {
     /// Throws `EncodingError` for infinity and NaN.
     mutating func append(_ number: some BinaryFloatingPoint & CustomStringConvertible) throws {
         guard number.isFinite else {
-            throw EncodingError.invalidValue(number, .init(codingPath: [], debugDescription: "not valid JSON: \(number)"))
+            throw EncodingError.invalidValue(
+                number,
+                .init(codingPath: [], debugDescription: "not valid JSON: \(number)")
+            )
         }
         let digits = number.description
         bytes += (digits.hasSuffix(".0") ? digits.dropLast(2) : digits[...]).utf8

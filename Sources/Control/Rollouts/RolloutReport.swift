@@ -63,10 +63,20 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         package var revision: Int?
         package var errors: [String]?
 
-        private enum CodingKeys: String, CodingKey { case name, host, participation = "part", revision = "serves", errors }
+        private enum CodingKeys: String, CodingKey {
+            case name, host, participation = "part", revision = "serves", errors
+        }
 
-        package init(name: String, host: String, participation: Participation, revision: Int? = nil, errors: [String]? = nil) {
-            (self.name, self.host, self.participation, self.revision, self.errors) = (name, host, participation, revision, errors)
+        package init(
+            name: String,
+            host: String,
+            participation: Participation,
+            revision: Int? = nil,
+            errors: [String]? = nil
+        ) {
+            (self.name, self.host, self.participation, self.revision, self.errors) = (
+                name, host, participation, revision, errors
+            )
         }
     }
 

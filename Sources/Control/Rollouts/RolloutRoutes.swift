@@ -66,7 +66,9 @@ enum RolloutRoutes {
         }
     }
 
-    private static func parseStartRequest(_ request: ControlRequest) throws(CommandBody.ParseError) -> (RolloutTarget, Rollout.Options) {
+    private static func parseStartRequest(_ request: ControlRequest) throws(CommandBody.ParseError) -> (
+        RolloutTarget, Rollout.Options
+    ) {
         guard let startRequest = try? JSONDocument.decode(StartRequest.self, from: request.body) else {
             throw .init(message: "the keys watch, requests, by and note are required; hash and number are optional")
         }
@@ -77,7 +79,8 @@ enum RolloutRoutes {
         }
         var options = Rollout.Options()
         (options.observationTime, options.requestsMin) = (watch.nanoseconds / 1_000_000, startRequest.requests)
-        options.author = TextSanitizer.sanitize(startRequest.by, maxBytes: 100) + (request.peer.map { " by token from \($0)" } ?? "")
+        options.author =
+            TextSanitizer.sanitize(startRequest.by, maxBytes: 100) + (request.peer.map { " by token from \($0)" } ?? "")
         options.note = TextSanitizer.sanitize(startRequest.note, maxBytes: 500)
         return (startRequest.hash.map(RolloutTarget.bundle) ?? .rollback(startRequest.number), options)
     }
@@ -101,8 +104,15 @@ extension AdminClient {
         return hash
     }
 
-    package func rollOut(_ subject: RolloutTarget, _ options: Rollout.Options) throws(AdminClientError) -> RolloutsDocument {
-        var startRequest = RolloutRoutes.StartRequest(watch: "\(options.observationTime)ms", requests: options.requestsMin, by: options.author, note: options.note)
+    package func rollOut(_ subject: RolloutTarget, _ options: Rollout.Options) throws(AdminClientError)
+        -> RolloutsDocument
+    {
+        var startRequest = RolloutRoutes.StartRequest(
+            watch: "\(options.observationTime)ms",
+            requests: options.requestsMin,
+            by: options.author,
+            note: options.note
+        )
         switch subject {
         case .bundle(let hash): startRequest.hash = hash
         case .rollback(let number): startRequest.number = number

@@ -36,7 +36,12 @@ package final class AdminServer: Service {
                 name: "admin",
                 endpoint: endpoint,
                 routes: routes,
-                accessPolicy: AdminAccessPolicy(at: endpoint, access: access, tokens: tokens, rolloutTokens: rolloutTokens),
+                accessPolicy: AdminAccessPolicy(
+                    at: endpoint,
+                    access: access,
+                    tokens: tokens,
+                    rolloutTokens: rolloutTokens
+                ),
                 group: group,
                 logger: logger
             )
@@ -45,7 +50,7 @@ package final class AdminServer: Service {
 
     /// The bound primary address, available once the server listens on all addresses.
     ///
-    /// Throws ``ControlError`` if it cannot listen. The caller must ensure that ``run()`` is called.
+    /// Throws ``ControlServerError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
         get async throws {
             var stopped: ControlServerError?
@@ -63,7 +68,7 @@ package final class AdminServer: Service {
         }
     }
 
-    /// Serves; throws ``ControlError`` when it cannot listen on all addresses.
+    /// Serves; throws ``ControlServerError`` when it cannot listen on all addresses.
     package func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for server in servers { group.addTask { try await server.run() } }

@@ -1,6 +1,6 @@
 import NIOHTTP1
 
-/// The admin API path `/v1/certificates/{name}/renew`, percent-encoded by ``PathName``.
+/// The admin API path `/v1/certificates/{name}/renew`, percent-encoded by ``AdminPathSegment``.
 enum RenewalPath {
     private static let (prefix, suffix) = ("/v1/certificates/", "/renew")
 

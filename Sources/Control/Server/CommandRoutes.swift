@@ -3,7 +3,7 @@ import Statistics
 
 /// The admin routes that change state.
 ///
-/// ``AdminAdmission`` controls access. As CSRF protection, any content type other than `application/json` gets 415.
+/// ``AdminAccessPolicy`` controls access. As CSRF protection, any content type other than `application/json` gets 415.
 /// Browsers send that type cross-origin only after a preflight request, which this server never allows (Fetch,
 /// "CORS-safelisted request-header").
 enum CommandRoutes {
@@ -99,7 +99,8 @@ enum CommandRoutes {
         }
     }
 
-    private static func find(_ target: BackendPath, in sources: AdminHandlers) async throws(Rejection) -> BackendReport {
+    private static func find(_ target: BackendPath, in sources: AdminHandlers) async throws(Rejection) -> BackendReport
+    {
         guard let backends = await sources.backends(target.pool, target.backend) else {
             throw Rejection(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
         }

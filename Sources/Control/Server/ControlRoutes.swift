@@ -21,7 +21,9 @@ enum ControlRoutes {
             get("/v1/members") { try .json(MembersDocument(members: await sources.members())) },
             get("/v1/pools") {
                 let sourceErrors = sources.sourceErrors()
-                return try .json(PoolsDocument(pools: await sources.pools(), sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors))
+                return try .json(
+                    PoolsDocument(pools: await sources.pools(), sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors)
+                )
             },
             get("/v1/additions") { try .json(BackendListOverridesDocument(additions: await sources.additions())) },
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },

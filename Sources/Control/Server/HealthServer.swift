@@ -42,12 +42,12 @@ package final class HealthServer: Service {
 
     /// The bound address, available once the server is listening.
     ///
-    /// Throws ``ControlError`` if it cannot listen. The caller must ensure that ``run()`` is called.
+    /// Throws ``ControlServerError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
         get async throws { try await server.boundAddress }
     }
 
-    /// Serves; throws ``ControlError`` when it cannot listen.
+    /// Serves; throws ``ControlServerError`` when it cannot listen.
     package func run() async throws {
         try await server.run()
     }

@@ -90,7 +90,9 @@ final class OpenConnections: Sendable {
         }
     }
 
-    private func makeResponse(_ request: ControlRequest, on eventLoop: any EventLoop) -> EventLoopFuture<ControlResponse> {
+    private func makeResponse(_ request: ControlRequest, on eventLoop: any EventLoop) -> EventLoopFuture<
+        ControlResponse
+    > {
         update { $0.pendingResponses += 1 }
         let response = eventLoop.makeFutureWithTask { await self.respond(request) }
         response.whenComplete { _ in self.update { $0.pendingResponses -= 1 } }

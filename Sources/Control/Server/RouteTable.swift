@@ -23,7 +23,7 @@ struct RouteTable: Sendable {
         }
     }
 
-    /// The category by which ``AdminAdmission`` authorizes a route.
+    /// The category by which ``AdminAccessPolicy`` authorizes a route.
     enum AccessLevel: Sendable {
         /// A static dashboard file, which reveals nothing about the node.
         case dashboardAsset
@@ -53,7 +53,7 @@ struct RouteTable: Sendable {
         case member
         /// Any ``RenewalPath``.
         case renewal
-        /// Any ``ListPath``.
+        /// Any ``BackendListPath``.
         case backendList
 
         func matches(_ path: String) -> Bool {

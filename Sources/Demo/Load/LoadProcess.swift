@@ -7,7 +7,7 @@ package enum LoadProcess {
     /// The time allowed for in-flight requests at shutdown.
     private static let shutdownTimeout = Duration.seconds(8)
 
-    /// Executes each ``LoadOrder`` from stdin, and prints ``LoadResults`` after each one and every half second.
+    /// Executes each ``LoadGeneratorCommand`` from stdin, and prints ``LoadResults`` after each one and every half second.
     ///
     /// EOF without an `end` command means that the demo was killed, so this process then removes the demo's files.
     ///

@@ -27,7 +27,9 @@ struct LoadResults: Codable, Equatable {
     var commandCount = 0
 
     private enum CodingKeys: String, CodingKey {
-        case responses = "answers", broken, lostToKill = "cut", failedOver = "moved", skipped = "heldBack", responsesByNode = "answersByNode", windowResponses = "windowAnswers", windowP50, windowP99, p50, p99, commandCount = "orders"
+        case responses = "answers", broken, lostToKill = "cut", failedOver = "moved", skipped = "heldBack",
+            responsesByNode = "answersByNode", windowResponses = "windowAnswers", windowP50, windowP99, p50, p99,
+            commandCount = "orders"
     }
 
     var responseCount: Int { responses.reduce(0, +) }
@@ -38,7 +40,8 @@ struct LoadResults: Codable, Equatable {
 
     /// Parses a line, or returns nil if it is malformed.
     init?(line: String) {
-        guard let report = try? JSONDecoder().decode(LoadResults.self, from: Data(line.utf8)), report.responses.count == 5
+        guard let report = try? JSONDecoder().decode(LoadResults.self, from: Data(line.utf8)),
+            report.responses.count == 5
         else { return nil }
         self = report
     }

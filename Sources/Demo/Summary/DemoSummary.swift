@@ -29,19 +29,27 @@ struct DemoSummary {
         var totals = TextTable([
             ("requests", .left), (DemoNumberFormat.count(load.responseCount + load.broken + load.lostToKill), .left),
         ])
-        totals.add(["rate", "\(DemoNumberFormat.count(Int(Double(load.responseCount) / seconds))) responses per second"])
+        totals.add([
+            "rate", "\(DemoNumberFormat.count(Int(Double(load.responseCount) / seconds))) responses per second",
+        ])
         let classes = load.responses.enumerated().filter { $0.element > 0 }
             .map { "\($0.offset + 1)xx \(DemoNumberFormat.count($0.element))" }
         totals.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
-        totals.add(["latency", "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))"])
+        totals.add([
+            "latency", "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))",
+        ])
         totals.add([
             "failures seen by clients",
             "\(DemoNumberFormat.count(load.failures)) "
                 + "(\(DemoNumberFormat.count(load.responses[4])) got 5xx, \(DemoNumberFormat.count(load.broken)) got no response)",
         ])
-        totals.add(["cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (on purpose; not among the failures)"])
+        totals.add([
+            "cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (on purpose; not among the failures)",
+        ])
         totals.add(["went to another node", "\(DemoNumberFormat.count(load.failedOver))"])
-        if load.skipped > 0 { totals.add(["not sent", "\(DemoNumberFormat.count(load.skipped)) (too many in flight)"]) }
+        if load.skipped > 0 {
+            totals.add(["not sent", "\(DemoNumberFormat.count(load.skipped)) (too many in flight)"])
+        }
         return totals.lines
     }
 
@@ -53,7 +61,8 @@ struct DemoSummary {
         for backend in backends {
             table.add([
                 backend.kind.rawValue, backend.kind.behaviour, DemoNumberFormat.count(backend.line.requests),
-                DemoNumberFormat.percent(backend.line.requests, of: total), DemoNumberFormat.count(backend.line.failures),
+                DemoNumberFormat.percent(backend.line.requests, of: total),
+                DemoNumberFormat.count(backend.line.failures),
             ])
         }
         return table.lines

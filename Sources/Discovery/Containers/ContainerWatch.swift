@@ -137,7 +137,9 @@ package struct ContainerWatch: Sendable {
         guard !Task.isCancelled, case .response(let status, _, _) = await events.value, status != 200 else {
             return .ended
         }
-        return .eventsUnavailable("responded to GET \(version)/events with status \(status), so changes are detected late")
+        return .eventsUnavailable(
+            "responded to GET \(version)/events with status \(status), so changes are detected late"
+        )
     }
 
     /// Debounces events, up to a limit.

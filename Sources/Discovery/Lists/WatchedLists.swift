@@ -110,7 +110,14 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         let hasChanged = list.cached.receive(result, or: fromPeers, at: now, hold: hold)
         list.failures += list.cached.problem == nil ? 0 : 1
         list.consecutiveFailures = list.cached.problem?.isEmptyResult == false ? list.consecutiveFailures + 1 : 0
-        list.due = now + wait(after: result, failures: list.consecutiveFailures, jitter: jitter, within: customInterval ?? interval)
+        list.due =
+            now
+            + wait(
+                after: result,
+                failures: list.consecutiveFailures,
+                jitter: jitter,
+                within: customInterval ?? interval
+            )
         lists[key] = list
         schedule[key] = list.pools.isEmpty ? now + Self.retention : list.due
         var outcome = LookupEffects(pools: hasChanged ? list.pools : [])

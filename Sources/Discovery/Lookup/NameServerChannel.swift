@@ -29,7 +29,8 @@ final class NameServerChannel {
         options.known.timeout = CInt(clamping: Int64(settings.timeout / .milliseconds(1)))
         options.known.tries = forcesTCP ? 1 : CInt(settings.attempts)
         let rotation = settings.rotates ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE
-        let mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | rotation | cares_query_cache
+        let mask =
+            ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | rotation | cares_query_cache
         var made: OpaquePointer?
         let status = withUnsafeMutableBytes(of: &options) { bytes in
             ares_init_options(&made, bytes.baseAddress?.assumingMemoryBound(to: ares_options.self), mask)

@@ -177,8 +177,12 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.close(isOrderly: false)
     }
 
-    override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.remoteAddress) }
-    override var localEndpoint: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.localAddress) }
+    override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? {
+        ProxyProtocolHeader.AddressAndPort(self.context?.channel.remoteAddress)
+    }
+    override var localEndpoint: ProxyProtocolHeader.AddressAndPort? {
+        ProxyProtocolHeader.AddressAndPort(self.context?.channel.localAddress)
+    }
 
     // MARK: Channel events
 

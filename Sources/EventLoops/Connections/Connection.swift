@@ -4,7 +4,7 @@ public import NIOCore
 
 /// A byte stream on one event loop: a socket, or a stream within TLS or HTTP/2.
 ///
-/// Events go to its ``ConnectionUser``. No method calls the delegate synchronously, so each is safe to call in the
+/// Events go to its ``ConnectionDelegate``. No method calls the delegate synchronously, so each is safe to call in the
 /// middle of a state change. Resulting events are delivered later in the same event loop iteration or in the next.
 ///
 /// This abstract base class knows nothing of requests; see ``SocketConnection``. Confined to its event loop.
@@ -98,7 +98,7 @@ open class Connection: SocketSource {
     ///
     /// The peer may continue to send.
     ///
-    /// ``ConnectionUser/outputEnded()`` is called afterwards. The connection ends when both directions are closed.
+    /// ``ConnectionDelegate/outputEnded()`` is called afterwards. The connection ends when both directions are closed.
     open func endOutput() { preconditionFailure("abstract") }
 
     /// Closes the connection once all written bytes are sent.

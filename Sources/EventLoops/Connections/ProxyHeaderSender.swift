@@ -39,7 +39,11 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
 
     /// Returns the PROXY header for a channel that Apus originates.
     package static func localHeader(_ version: ProxyProtocolHeader.Version, on channel: any Channel) -> ByteBuffer {
-        self.localHeader(version, from: ProxyProtocolHeader.AddressAndPort(channel.localAddress), to: ProxyProtocolHeader.AddressAndPort(channel.remoteAddress))
+        self.localHeader(
+            version,
+            from: ProxyProtocolHeader.AddressAndPort(channel.localAddress),
+            to: ProxyProtocolHeader.AddressAndPort(channel.remoteAddress)
+        )
     }
 
     /// Returns the PROXY header for a connection that Apus originates.

@@ -4,7 +4,7 @@ import NIOCore
 
 /// Socket writes, which are sent at once or queued until the socket is writable.
 ///
-/// While the loop handles events, a small write waits in its ``Outbox``. It counts as sent, so anything that changes or
+/// While the loop handles events, a small write waits in its ``WriteBatcher``. It counts as sent, so anything that changes or
 /// measures the output calls ``sendBatched()`` first.
 extension SocketConnection {
     struct OutputState {

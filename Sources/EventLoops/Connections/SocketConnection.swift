@@ -40,7 +40,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Creates an accepted connection of a client, which owns the socket from then on.
     ///
     /// `client`: The client's address; nil for a Unix socket. `whenClosed`: Called after the socket was closed.
-    package init(_ socket: CInt, of client: ProxyProtocolHeader.AddressAndPort?, on loop: SocketLoop, whenClosed: (() -> Void)? = nil) {
+    package init(
+        _ socket: CInt,
+        of client: ProxyProtocolHeader.AddressAndPort?,
+        on loop: SocketLoop,
+        whenClosed: (() -> Void)? = nil
+    ) {
         self.socket = socket
         self.client = client
         self.remotePort = 0
@@ -150,7 +155,9 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         if pendingEvents.contains(.outputEnd), self.socket >= 0 { self.delegate?.outputEnded() }
         if pendingEvents.contains(.writable), self.socket >= 0 { self.delegate?.becameWritable() }
         // A pending read reports the failure instead.
-        if pendingEvents.contains(.outputBreak), self.socket >= 0, !self.input.isReadPending { self.delegate?.outputBroke() }
+        if pendingEvents.contains(.outputBreak), self.socket >= 0, !self.input.isReadPending {
+            self.delegate?.outputBroke()
+        }
     }
 
     package override func loopEnded() { self.close() }

@@ -134,7 +134,9 @@ package final class SocketLoop: @unchecked Sendable {
     ///
     /// The source must handle each event fully or remember it. `writable` adds EPOLLOUT. `isRegistered` modifies an
     /// existing registration.
-    func watchEdgeTriggered(of socket: CInt, for source: SocketSource, writable: Bool, isRegistered: Bool = false) -> Bool {
+    func watchEdgeTriggered(of socket: CInt, for source: SocketSource, writable: Bool, isRegistered: Bool = false)
+        -> Bool
+    {
         assert(self.isOnThread)
         var events = CLINUX_CHANGES | CLINUX_READABLE | CLINUX_FINISHED | CLINUX_URGENT
         if writable { events |= CLINUX_WRITABLE }

@@ -77,7 +77,7 @@ package struct ListeningSocket: Sendable {
     ///
     /// - Parameters:
     ///   - endpoint: `.ip` or `.unix`; a socket file without a listening process is replaced.
-    ///   - isShared: Whether another socket may use the same port, if that one allows it too; see ``LeavingSockets``.
+    ///   - isShared: Whether another socket may use the same port, if that one allows it too; see ``RetiringSockets``.
     /// - Throws: ``Failure`` with the system call that failed.
     /// - Returns: The socket.
     package static func open(_ endpoint: Endpoint, isShared: Bool = false) throws -> ListeningSocket {

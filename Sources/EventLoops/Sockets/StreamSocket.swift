@@ -42,7 +42,9 @@ package enum StreamSocket {
         let connection = withUnsafeTemporaryAllocation(byteCount: RawSocketAddress.size, alignment: 8) { name in
             var length = UInt32(name.count)
             let connection = clinux_accept(socket, name.baseAddress, &length, flags)
-            if connection >= 0, let start = name.baseAddress { client = RawSocketAddress(start, count: Int(length)).endpoint }
+            if connection >= 0, let start = name.baseAddress {
+                client = RawSocketAddress(start, count: Int(length)).endpoint
+            }
             return connection
         }
         guard connection < 0 else { return AcceptedSocket(socket: connection, client: client) }

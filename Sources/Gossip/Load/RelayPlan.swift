@@ -18,7 +18,9 @@ struct RelayPlan: Sendable {
         guard version != table.liveVersion else { return }
         version = table.liveVersion
         let order = ([0] + table.live).sorted { one, other in
-            let (first, second) = (HashMixer.mix(table.entries[one].nameHash), HashMixer.mix(table.entries[other].nameHash))
+            let (first, second) = (
+                HashMixer.mix(table.entries[one].nameHash), HashMixer.mix(table.entries[other].nameHash)
+            )
             return first == second ? table.entries[one].identity < table.entries[other].identity : first < second
         }
         var count = 1

@@ -20,7 +20,9 @@ extension GossipMachine {
     /// Fills in the alternate addresses that an older release dropped from the same record.
     mutating func completeAddresses(_ slot: Int, by record: MemberRecord) {
         let entry = table.entries[slot]
-        guard record.incarnation == entry.incarnation, record.alternateAddresses != nil, !entry.hasAllAddresses else { return }
+        guard record.incarnation == entry.incarnation, record.alternateAddresses != nil, !entry.hasAllAddresses else {
+            return
+        }
         table.entries[slot].use(addressesOf: record, versions: table.versions)
         isViewStale = true
     }
@@ -40,9 +42,12 @@ extension GossipMachine {
     mutating func tryOtherAddresses(of slot: Int) {
         let entry = table.entries[slot]
         guard !entry.alternateAddresses.isEmpty else { return }
-        for address in entry.addresses where table.versions.canReach(address) && !address.isSameEndpoint(as: entry.address) {
+        for address in entry.addresses
+        where table.versions.canReach(address) && !address.isSameEndpoint(as: entry.address) {
             let sequence = sendLinkPing(to: slot, at: address)
-            links.add(AlternateAddressProbe(slot: slot, epoch: entry.identity.epoch, address: address, sequence: sequence))
+            links.add(
+                AlternateAddressProbe(slot: slot, epoch: entry.identity.epoch, address: address, sequence: sequence)
+            )
         }
     }
 

@@ -26,7 +26,8 @@ extension GossipMachine {
     mutating func requestCertificates(of name: String, _ request: [UInt8]) {
         var writer = PayloadWriter(limit: settings.transferMax)
         guard let slot = table.slot(of: name), slot > 0, table.entries[slot].isLive, lifecycle == .running,
-            supportedProtocol(by: slot) >= GossipProtocol.certificates, writer.certificates(.certificateRequest, request)
+            supportedProtocol(by: slot) >= GossipProtocol.certificates,
+            writer.certificates(.certificateRequest, request)
         else { return effects.append(.certificates(nil, of: name)) }
         writer.member(localRecord)
         if openExchange(.certificates(name), to: table.entries[slot].address, request: writer.bytes) == nil {

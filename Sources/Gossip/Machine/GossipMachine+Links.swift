@@ -68,7 +68,9 @@ extension GossipMachine {
             apply(detour)
             return true
         }
-        let index = links.checks.firstIndex { $0.slot == slot && ($0.fullSequence == sequence || $0.smallSequence == sequence) }
+        let index = links.checks.firstIndex {
+            $0.slot == slot && ($0.fullSequence == sequence || $0.smallSequence == sequence)
+        }
         guard let index else { return false }
         links.checks[index].acked.insert(sequence)
         return true

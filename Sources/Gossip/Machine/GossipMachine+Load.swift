@@ -138,7 +138,12 @@ extension GossipMachine {
         let identity = table.entries[slot].identity
         effects.append(.load(from: identity, part.report))
         guard !part.healthReports.isEmpty else { return }
-        _ = table.entries[slot].healthReports.receive(part.healthReports, now: time, max: settings.healthReportsMax, after: nil)
+        _ = table.entries[slot].healthReports.receive(
+            part.healthReports,
+            now: time,
+            max: settings.healthReportsMax,
+            after: nil
+        )
         effects.append(.healthReports(from: identity, part.healthReports))
     }
 

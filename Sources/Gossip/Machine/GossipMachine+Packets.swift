@@ -69,7 +69,8 @@ extension GossipMachine {
                 isRead = false
             }
         case .certificateDigest: isRead = receiveCertificateDigest(reader.fixed64(), of: packet.sender)
-        case .padding, .stateRequest, .stateResponse, .streamPing, .streamAck, .healthReports, .pathRequest, .pathResponse,
+        case .padding, .stateRequest, .stateResponse, .streamPing, .streamAck, .healthReports, .pathRequest,
+            .pathResponse,
             .nameRequest, .nameResponse, .certificateRequest, .certificateResponse, .peerQuery, .peerQueryResponse:
             break
         }

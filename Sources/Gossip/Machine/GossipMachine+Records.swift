@@ -162,7 +162,8 @@ extension GossipMachine {
         let old = table.entries[slot]
         table.update(slot, to: record, now: time)
         let isReplaced = old.identity != record.identity
-        let isMoved = old.advertised != record.address || old.alternateAddresses != table.entries[slot].alternateAddresses
+        let isMoved =
+            old.advertised != record.address || old.alternateAddresses != table.entries[slot].alternateAddresses
         if isReplaced || old.state != record.state || isMoved || old.metadata != record.metadata {
             isViewStale = true
         }

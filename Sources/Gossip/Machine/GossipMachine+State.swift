@@ -41,7 +41,8 @@ extension GossipMachine {
         return writer.bytes
     }
 
-    private func write(_ healthReports: [HealthReport], of owner: MemberIdentity, _ writer: inout PayloadWriter) -> Bool {
+    private func write(_ healthReports: [HealthReport], of owner: MemberIdentity, _ writer: inout PayloadWriter) -> Bool
+    {
         var rest = healthReports[...]
         while !rest.isEmpty {
             let chunk = rest.prefix(Self.healthReportsPerMessage)

@@ -87,7 +87,8 @@ extension GossipMachine {
     }
 
     private mutating func scheduleUpdates() {
-        let isWanted = updates.minimumProtocol.map { least in table.live.contains { supportedProtocol(by: $0) >= least } } ?? false
+        let isWanted =
+            updates.minimumProtocol.map { least in table.live.contains { supportedProtocol(by: $0) >= least } } ?? false
         if !isWanted {
             timers.updates = nil
         } else if timers.updates == nil {

@@ -42,7 +42,9 @@ extension GossipMachine {
     }
 
     /// Sends a request over TCP and returns the exchange ID, or nil if too many are in progress.
-    mutating func openExchange(_ purpose: PendingExchanges.Purpose, to address: PeerAddress, request: [UInt8]) -> UInt64? {
+    mutating func openExchange(_ purpose: PendingExchanges.Purpose, to address: PeerAddress, request: [UInt8])
+        -> UInt64?
+    {
         let deadline = time + settings.exchangeTimeout * Self.exchangeTimeoutFactor
         guard let id = exchanges.open(purpose, to: address, deadline: deadline) else { return nil }
         effects.append(.exchange(id: id, to: address, request: request))
@@ -52,7 +54,9 @@ extension GossipMachine {
     /// Compares digests with a random member, after regular housekeeping such as forgetting members.
     mutating func compareDigests() {
         timers.digest = time + settings.digestInterval
-        for slot in table.gone where slot > 0 && time - table.entries[slot].since > settings.deadRetention { forget(slot) }
+        for slot in table.gone where slot > 0 && time - table.entries[slot].since > settings.deadRetention {
+            forget(slot)
+        }
         releaseName()
         checkReachability()
         checkPartitioned()
@@ -161,8 +165,7 @@ extension GossipMachine {
             becomeJoined()
             // The request did not contain the additions that this node had saved, since it was not known whether the member
             // supports them.
-            if content.additions != overrides.digest(of: .addition), case .live(let slot) = table.status(of: sender)
-            {
+            if content.additions != overrides.digest(of: .addition), case .live(let slot) = table.status(of: sender) {
                 synchronize(with: slot)
             }
         case .probe(let slot, let epoch):
@@ -226,13 +229,14 @@ extension GossipMachine {
                 receive(addition)
                 content.additions &+= addition?.hash ?? 0
             case .healthReports:
-                if let owner = reader.identity(), let healthReports = reader.healthReports() { receive(healthReports, of: owner) }
+                if let owner = reader.identity(), let healthReports = reader.healthReports() {
+                    receive(healthReports, of: owner)
+                }
             default: break
             }
         }
         content.isMalformed = reader.isTruncated
-        if let slot = table.slot(of: sender.name), table.entries[slot].identity == sender, table.entries[slot].isLive
-        {
+        if let slot = table.slot(of: sender.name), table.entries[slot].identity == sender, table.entries[slot].isLive {
             table.entries[slot].lastHeard = time
             if let number = content.protocolNumber { setProtocolNumber(number, of: slot) }
         }

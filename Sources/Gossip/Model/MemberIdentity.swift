@@ -39,11 +39,15 @@ extension MemberIdentity {
 
     /// The identity with which the older node takes its name back from this newcomer; `random` is any number.
     package func reclaimingIdentity(random: UInt64) -> MemberIdentity {
-        MemberIdentity(name: name, epoch: (epoch / Self.reclaimMultiple + 1 + random % Self.reclaimChoices) * Self.reclaimMultiple)
+        MemberIdentity(
+            name: name,
+            epoch: (epoch / Self.reclaimMultiple + 1 + random % Self.reclaimChoices) * Self.reclaimMultiple
+        )
     }
 
     /// Whether this is the older node, which has taken its name back from `newcomer` or from one that began soon after it.
     package func hasReclaimedName(from newcomer: MemberIdentity) -> Bool {
-        epoch.isMultiple(of: Self.reclaimMultiple) && epoch > newcomer.epoch && epoch - newcomer.epoch <= Self.distanceMax
+        epoch.isMultiple(of: Self.reclaimMultiple) && epoch > newcomer.epoch
+            && epoch - newcomer.epoch <= Self.distanceMax
     }
 }

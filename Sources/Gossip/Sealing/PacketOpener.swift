@@ -94,7 +94,9 @@ package struct PacketOpener: Sendable {
     /// `bytes` is the whole frame or at least ``SealHeader/sizeMax`` bytes. A response must be bound to `request`.
     ///
     /// - Returns: The reason to drop the frame, or nil if it may be valid.
-    package func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason? {
+    package func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?)
+        -> PacketDropReason?
+    {
         do throws(PacketDropReason) {
             _ = try admit(bytes, as: kind, respondingTo: request)
             return nil
@@ -103,7 +105,9 @@ package struct PacketOpener: Sendable {
         }
     }
 
-    private mutating func open(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketOpenResult {
+    private mutating func open(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?)
+        -> PacketOpenResult
+    {
         do throws(PacketDropReason) {
             let (header, size, key) = try admit(bytes, as: kind, respondingTo: request)
             let mark = SealedMessageID(sender: header.sender, counter: header.counter)

@@ -62,7 +62,9 @@ package struct PacketSealer: Sendable {
     ///
     /// The frame has no length prefix, and the response must be bound to the returned message ID.
     package mutating func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? {
-        seal(payload, .request, respondingTo: nil).map { ($0.bytes, SealedMessageID(sender: local, counter: $0.counter)) }
+        seal(payload, .request, respondingTo: nil).map {
+            ($0.bytes, SealedMessageID(sender: local, counter: $0.counter))
+        }
     }
 
     /// Seals the response to `request`, or returns nil if it is too large.

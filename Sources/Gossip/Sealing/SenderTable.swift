@@ -63,7 +63,9 @@ struct SenderTable: Sendable {
     }
 
     private mutating func evictIfFull() {
-        guard states.count >= sizeMax, let silent = states.min(by: { $0.value.lastUse < $1.value.lastUse }) else { return }
+        guard states.count >= sizeMax, let silent = states.min(by: { $0.value.lastUse < $1.value.lastUse }) else {
+            return
+        }
         states[silent.key] = nil
     }
 }

@@ -94,7 +94,12 @@ struct HAProxyConditions {
     private func parseACL(_ words: [String]) -> ConditionExpression {
         guard let first = words.first else { return .unknown("") }
         if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
-            remarks.add(.missing, "$\(variable)", at: position, "a condition uses this variable: set it and import again")
+            remarks.add(
+                .missing,
+                "$\(variable)",
+                at: position,
+                "a condition uses this variable: set it and import again"
+            )
             return .unknown(words.joined(separator: " "))
         }
         var fetch = HAProxyFetch(first)
@@ -168,7 +173,9 @@ struct HAProxyConditions {
             let name = HAProxyTemplate.name(of: fetch, maps)
         else { return nil }
         if name.hasPrefix("map:"), method == "found" { return .condition(.map(String(name.dropFirst(4))), [.anything]) }
-        let key = HAProxyTemplate.samplesWithQuery.contains(fetch.name) ? "${\(name)}" + HAProxyTemplate.query(maps) : "${\(name)}"
+        let key =
+            HAProxyTemplate.samplesWithQuery.contains(fetch.name)
+            ? "${\(name)}" + HAProxyTemplate.query(maps) : "${\(name)}"
         let patterns = values.map { pattern($0, method, ignoresCase: false).regex }
         let whole = method == "found" || values.isEmpty ? "." : "^(?:\(patterns.joined(separator: "|")))$"
         let mapName = maps.generatedMaps.name(
@@ -214,7 +221,9 @@ struct HAProxyConditions {
         if subject == .host, HAProxyFetch.portStrippingConverters.isDisjoint(with: fetch.converters) {
             return .condition(.host, Pattern.forHostHeader(patterns))
         }
-        guard case .header(let name) = subject, Self.listHeaders.contains(name) else { return .condition(subject, patterns) }
+        guard case .header(let name) = subject, Self.listHeaders.contains(name) else {
+            return .condition(subject, patterns)
+        }
         return .condition(subject, patterns.map(Self.listElementPattern))
     }
 

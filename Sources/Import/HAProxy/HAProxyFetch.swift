@@ -50,7 +50,8 @@ struct HAProxyFetch {
     /// The equivalent request attribute in Apus, or nil if there is none.
     var subject: Condition.Subject? {
         let others = converters.filter { !["lower", "upper"].contains($0) }
-        guard others.isEmpty || unconvertedSubject == .host && others.allSatisfy(Self.portStrippingConverters.contains) else { return nil }
+        guard others.isEmpty || unconvertedSubject == .host && others.allSatisfy(Self.portStrippingConverters.contains)
+        else { return nil }
         return unconvertedSubject
     }
 

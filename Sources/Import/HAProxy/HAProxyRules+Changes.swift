@@ -26,7 +26,9 @@ extension HAProxyRules {
             let match = words.dropFirst().first?.wholeMatch(of: #/Host: (\S+)/#)
             guard let host = match.map({ String($0.output.1) }) else {
                 // A regex that starts with a header name does not target the request line.
-                guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else { return reportUnsupported(line) }
+                guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else {
+                    return reportUnsupported(line)
+                }
                 return unserved(line, .all([when, Self.paths(of: search, ignoringCase: kind == "reqirep")]))
             }
             apply = { $0["rewrite.host"] = .text(host) }
@@ -78,7 +80,8 @@ extension HAProxyRules {
         if lower == "x-forwarded-proto", line.words.contains(where: { $0.contains("ssl_fc") }) { return nil }
         guard let value = HAProxyTemplate.template(words[1...].joined(separator: " "), maps) else {
             _ = reportUnsupported(line)
-            return direction == "request_headers" && Self.automaticHeaders[lower] == nil ? removeHeader(line, [name]) : nil
+            return direction == "request_headers" && Self.automaticHeaders[lower] == nil
+                ? removeHeader(line, [name]) : nil
         }
         if direction == "request_headers", Self.automaticHeaders[lower] == value {
             // The listening port may differ from the port that the client requested.
@@ -102,7 +105,8 @@ extension HAProxyRules {
         let direction = Self.direction(line)
         let isRequest = direction == "request_headers"
         // Host is mandatory, and automatic headers already replace whatever the client sent.
-        guard !name.isEmpty, !isRequest || name.lowercased() != "host" && Self.automaticHeaders[name.lowercased()] == nil
+        guard !name.isEmpty,
+            !isRequest || name.lowercased() != "host" && Self.automaticHeaders[name.lowercased()] == nil
         else {
             return nil
         }
@@ -186,7 +190,8 @@ extension HAProxyRules {
     }
 
     /// A change of the path, or of the part of it that a regular expression matches.
-    private func path(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression, replaces: Bool) -> [Change]? {
+    private func path(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression, replaces: Bool) -> [Change]?
+    {
         var change: SimplifiedRewrite?
         if replaces, words.count > 1 {
             change = SimplifiedRewrite(words[0], words[1].replacing(#/\\(\d)/#) { "$\($0.output.1)" })

@@ -52,8 +52,10 @@ struct HAProxyRules {
             // `allow` does not skip response rules or legacy redirects.
             let kind = isTCP ? line.name : line.words[0]
             let own = conditions.condition(of: line)
-            let when = ConditionExpression.all([rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
-                .simplified
+            let when = ConditionExpression.all(
+                [rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) }
+            )
+            .simplified
             if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
                 if !when.hasUnknown { allowed[kind, default: []].append(when) }
             } else if let limit = limit(line, when) {
@@ -68,10 +70,14 @@ struct HAProxyRules {
                 changes += change.map { change in
                     var change = change
                     change.when =
-                        ConditionExpression.all([change.when, rewritten?.undoingRewrite(in: change.paths) ?? change.paths])
+                        ConditionExpression.all([
+                            change.when, rewritten?.undoingRewrite(in: change.paths) ?? change.paths,
+                        ])
                         .simplified
                     // Each tracked rewrite doubles later conditions, and these rewrites would be dropped anyway.
-                    if hasTooManyRewrites, change.newPath != nil, change.when != .constant(true) { return overLimitResponse(change) }
+                    if hasTooManyRewrites, change.newPath != nil, change.when != .constant(true) {
+                        return overLimitResponse(change)
+                    }
                     return trackRewrite(change, of: line, lines[(index + 1)...], later, &rewritten)
                 }
             } else if case .refused? = HAProxyKeywordTable.rule(for: line.name)?.resolved(for: line.arguments) {
@@ -165,7 +171,9 @@ struct HAProxyRules {
         switch step {
         case .group(let when, let inner): return .group(when, inner.map { changed($0, changes) })
         case .route(let when, let route):
-            var variants: [(when: ConditionExpression, route: ImportedRoute, paths: [RewrittenPath.Kind])] = [(when, route, [])]
+            var variants: [(when: ConditionExpression, route: ImportedRoute, paths: [RewrittenPath.Kind])] = [
+                (when, route, [])
+            ]
             for change in changes {
                 variants = variants.flatMap { when, route, paths in
                     guard route.isProxied || change.appliesToLocalResponses else { return [(when, route, paths)] }

@@ -26,8 +26,9 @@ enum NginxCondition {
     }
 
     /// The capture groups that the condition defines, or nil if it has none.
-    static func groups(of directive: NginxDirective, in scope: NginxScope) -> (groups: NginxScope.CaptureGroups, key: String)?
-    {
+    static func groups(of directive: NginxDirective, in scope: NginxScope) -> (
+        groups: NginxScope.CaptureGroups, key: String
+    )? {
         guard let words = words(of: directive), words.count == 3, ["~", "~*"].contains(words[1]),
             words[2].contains("("),
             let key = NginxTemplate(scope: scope).template(words[0])
@@ -53,7 +54,11 @@ enum NginxCondition {
     }
 
     /// Applies a predicate to each value that a string with variables can expand to.
-    private static func forPossibleValues(_ source: String, in scope: NginxScope, _ predicate: (String) -> ConditionExpression) -> ConditionExpression {
+    private static func forPossibleValues(
+        _ source: String,
+        in scope: NginxScope,
+        _ predicate: (String) -> ConditionExpression
+    ) -> ConditionExpression {
         let values = scope.possibleValues(source)
         return values.count == 1 ? predicate(values[0].text) : NginxVariable.folded(values, predicate)
     }

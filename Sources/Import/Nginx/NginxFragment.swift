@@ -37,7 +37,9 @@ package enum NginxFragment {
 
     /// Converts a string with nginx variables to a hash key.
     package static func key(_ text: String) -> String? {
-        normalized(text).flatMap(NginxTemplate(scope: NginxScope(levels: [])).key).flatMap { $0.contains("${map:") ? nil : $0 }
+        normalized(text).flatMap(NginxTemplate(scope: NginxScope(levels: [])).key).flatMap {
+            $0.contains("${map:") ? nil : $0
+        }
     }
 
     /// The route action for `return STATUS TARGET`, or nil if a variable is unsupported.
@@ -59,7 +61,9 @@ package enum NginxFragment {
         else { return nil }
         var snippet = Snippet()
         for directive in directives where !snippet.apply(directive) {
-            if !snippet.unsupportedDirectives.contains(directive.name) { snippet.unsupportedDirectives.append(directive.name) }
+            if !snippet.unsupportedDirectives.contains(directive.name) {
+                snippet.unsupportedDirectives.append(directive.name)
+            }
             for inner in [directive] + directive.descendants
             where accessControlPrefixes.contains(where: inner.name.hasPrefix) || inner.name.contains("_by_lua") {
                 snippet.restrictsAccess = true

@@ -90,7 +90,8 @@ struct NginxLocation {
     var condition: ConditionExpression {
         switch kind {
         case .exact: .condition(.path, [.exact(text)])
-        case .priorityPrefix, .prefix: text == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: text)])
+        case .priorityPrefix, .prefix:
+            text == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: text)])
         case .regex: .condition(.path, [Pattern(kind: .regexSearch, text: text, ignoresCase: ignoresCase)])
         case .named: .constant(false)
         }

@@ -118,7 +118,8 @@ struct NginxScope {
             PossibleValue(text: $0.text, when: .all([condition, $0.when]))
         }
         let all =
-            condition == .constant(true) ? new : new + (variables[name] ?? [PossibleValue(text: "", when: .constant(true))])
+            condition == .constant(true)
+            ? new : new + (variables[name] ?? [PossibleValue(text: "", when: .constant(true))])
         variables[name] = all.count > Self.limit ? nil : all
     }
 
@@ -140,7 +141,12 @@ struct NginxScope {
     mutating func define(groupsOf expression: String, in key: String) {
         for group in RegexCaptureGroups.names(in: expression) {
             variables[group.name] = nil
-            aliases[group.name] = generatedMaps.name(of: key, matching: expression, "${\(group.number)}", as: group.name)
+            aliases[group.name] = generatedMaps.name(
+                of: key,
+                matching: expression,
+                "${\(group.number)}",
+                as: group.name
+            )
         }
     }
 
@@ -165,7 +171,9 @@ struct NginxScope {
             let networks = (geo.block ?? []).filter { $0.name.contains(".") || $0.name.contains(":") }
             // The longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
-                let (left, right) = (CIDRNotation.prefixLength(one.element.name), CIDRNotation.prefixLength(other.element.name))
+                let (left, right) = (
+                    CIDRNotation.prefixLength(one.element.name), CIDRNotation.prefixLength(other.element.name)
+                )
                 return left != right ? left > right : one.offset < other.offset
             }
             let otherwise = (geo.block ?? []).last { $0.name == "default" }?.argument ?? ""
@@ -225,7 +233,9 @@ struct NginxScope {
                         PossibleValue(text: $0.text, when: .all([value.when, $0.when]).simplified)
                     } : [value]
             }
-        guard values.count * after.count <= Self.limit else { return [PossibleValue(text: text, when: .constant(true))] }
+        guard values.count * after.count <= Self.limit else {
+            return [PossibleValue(text: text, when: .constant(true))]
+        }
         return values.flatMap { value in
             after.map { rest in
                 PossibleValue(text: "\(before)\(value.text)\(rest.text)", when: .all([value.when, rest.when]))

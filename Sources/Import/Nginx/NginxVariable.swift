@@ -82,8 +82,12 @@ enum NginxVariable {
     }
 
     /// Uses a generated map to test a value that routes cannot match directly.
-    private static func mapCondition(_ source: String, _ wanted: String, in scope: NginxScope, isMapKey: Bool) -> ConditionExpression {
-        guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else { return .unknown(source) }
+    private static func mapCondition(_ source: String, _ wanted: String, in scope: NginxScope, isMapKey: Bool)
+        -> ConditionExpression
+    {
+        guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else {
+            return .unknown(source)
+        }
         let isRegex = wanted.hasPrefix("~")
         let pattern =
             isRegex ? pattern(wanted, isHost: false) : Pattern(kind: .whole, text: Pattern.escaped(wanted))
@@ -100,7 +104,9 @@ enum NginxVariable {
     }
 
     /// The condition that the first applicable value satisfies the predicate.
-    static func folded(_ values: [NginxScope.PossibleValue], _ predicate: (String) -> ConditionExpression) -> ConditionExpression {
+    static func folded(_ values: [NginxScope.PossibleValue], _ predicate: (String) -> ConditionExpression)
+        -> ConditionExpression
+    {
         values.reversed().reduce(.constant(false)) { rest, value in
             let here = predicate(value.text)
             if value.when == .constant(true) { return here }

@@ -83,7 +83,9 @@ struct GatewayServices {
         for name in Set(services.keys).subtracting(gateways.map(name(for:))).sorted() {
             let path = "\(ServiceObject.path(in: namespace))/\(name)"
             let options = ["preconditions": ["uid": services[name]?.metadata.uid]]
-            changes.append(.init(id: path, method: "DELETE", path: path, body: options, resendInterval: Self.resendInterval))
+            changes.append(
+                .init(id: path, method: "DELETE", path: path, body: options, resendInterval: Self.resendInterval)
+            )
         }
     }
 

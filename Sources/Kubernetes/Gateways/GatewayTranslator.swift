@@ -6,7 +6,7 @@ import ApusConfiguration
 struct GatewayTranslator: Sendable {
     struct Outcome {
         var added = TranslatedConfig()
-        /// See ``Translation/writes``.
+        /// See ``KubernetesTranslation/writes``.
         var writes: [any PendingWrite] = []
     }
 
@@ -17,7 +17,9 @@ struct GatewayTranslator: Sendable {
         let route: ServedRoute
         let translation: GatewayRouteBuilder.Outcome
 
-        init(_ route: ServedRoute, _ translation: GatewayRouteBuilder.Outcome) { (self.route, self.translation) = (route, translation) }
+        init(_ route: ServedRoute, _ translation: GatewayRouteBuilder.Outcome) {
+            (self.route, self.translation) = (route, translation)
+        }
     }
 
     /// The `supportedFeatures` of the GatewayClass status, in alphabetical order.
@@ -92,13 +94,16 @@ struct GatewayTranslator: Sendable {
     ) -> [ServedGateway] {
         let (remembered, checks) = (certificateValidity, checks)
         var certificateValidity: [SuppliedCertificate: Bool] = [:]
-        func certificate(_ reference: ObjectReference, from localNamespace: String) throws(GatewayError) -> SuppliedCertificate {
+        func certificate(_ reference: ObjectReference, from localNamespace: String) throws(GatewayError)
+            -> SuppliedCertificate
+        {
             guard reference.isOf(kind: "Secret") else {
                 throw GatewayError("InvalidCertificateRef", "the certificate \(reference.name) is not a Secret")
             }
             let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: localNamespace)
             if let certificate = objects.secrets[key]?.certificate {
-                certificateValidity[certificate] = certificateValidity[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
+                certificateValidity[certificate] =
+                    certificateValidity[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
                 if certificateValidity[certificate] == true { return certificate }
             }
             throw GatewayError(
@@ -205,7 +210,8 @@ struct GatewayTranslator: Sendable {
         if !route.hostsByPort.isEmpty { outcome.added.fragments.append(translation.fragment) }
         outcome.added.ports += translation.ports
         let unresolved = route.unresolved
-        let validationErrors = parents.map { (path: "gateway \($0.reference.name)", flaw: $0.rejection) } + [("", unresolved)]
+        let validationErrors =
+            parents.map { (path: "gateway \($0.reference.name)", flaw: $0.rejection) } + [("", unresolved)]
         outcome.added.diagnostics +=
             translation.diagnostics
             + validationErrors.compactMap { path, validationError in

@@ -68,7 +68,8 @@ final class ServedGateway {
     /// Finds the listeners that accept a route for a parent reference.
     ///
     /// Older routes must be recorded first.
-    func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KubernetesObjects) throws(GatewayError)
+    func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KubernetesObjects)
+        throws(GatewayError)
         -> [Attachment]
     {
         guard rejection == nil else { throw GatewayError("NoMatchingParent", "the Gateway is not accepted") }
@@ -82,14 +83,21 @@ final class ServedGateway {
             return parent.sectionName ?? spec.name == spec.name && parent.port ?? spec.port == spec.port
         }
         try keep("NotAllowedByListeners", "no listener allows a \(route.kind) from this namespace") {
-            listeners[$0].allows(route.kind, of: route.metadata.effectiveNamespace, in: objects, localNamespace: object.metadata.effectiveNamespace)
+            listeners[$0].allows(
+                route.kind,
+                of: route.metadata.effectiveNamespace,
+                in: objects,
+                localNamespace: object.metadata.effectiveNamespace
+            )
         }
         try keep("NoMatchingListenerHostname", "no listener matches the route's hostnames") { index in
             route.hosts.contains { $0.intersection(with: listeners[index].host) != nil }
         }
         try keep("HostnameConflict", "a hostname conflicts with an older route of another kind") { index in
             let others = (namedHosts[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
-            return !route.hosts.contains { own in !own.matchesAll && others.contains { own.intersection(with: $0) != nil } }
+            return !route.hosts.contains { own in
+                !own.matchesAll && others.contains { own.intersection(with: $0) != nil }
+            }
         }
         return found.map { Attachment(listener: $0, port: port(of: listeners[$0]), hosts: hosts(of: route, on: $0)) }
     }
@@ -110,7 +118,9 @@ final class ServedGateway {
     func recordAccepted(_ route: ServedRoute, at attachments: [Attachment]) {
         for index in attachments.map(\.listener) {
             listeners[index].attachedRoutes.insert(route.origin)
-            let named = route.hosts.filter { !$0.matchesAll }.compactMap { $0.intersection(with: listeners[index].host) }
+            let named = route.hosts.filter { !$0.matchesAll }.compactMap {
+                $0.intersection(with: listeners[index].host)
+            }
             namedHosts[index, default: [:]][route.kind, default: []].formUnion(named)
         }
     }
@@ -134,7 +144,11 @@ final class ServedGateway {
             let match: Setting = ["host": .list(hosts.map { .text($0.host.text) })]
             settings[["listeners", port.listener, "routes"]] = [["match": match, "respond": ["status": 404]]]
         }
-        var fragment = ConfigurationFragment(origin: object.origin, created: object.metadata.created, settings: settings)
+        var fragment = ConfigurationFragment(
+            origin: object.origin,
+            created: object.metadata.created,
+            settings: settings
+        )
         (fragment.source, fragment.dynamicListeners) = (.kubernetes, opened)
         for listener in opened { fragment.listenerTemplates[listener.name] = listener.template }
         return fragment
@@ -162,7 +176,9 @@ final class ServedGateway {
 
     var diagnostics: [FragmentError] {
         let own = [rejection, pendingReason?.reason == "NoResources" ? pendingReason : nil].map { (path: "", flaw: $0) }
-        return (own + listeners.map { (path: "listener \($0.spec.name)", flaw: $0.validationError) }).compactMap { path, validationError in
+        return (own + listeners.map { (path: "listener \($0.spec.name)", flaw: $0.validationError) }).compactMap {
+            path,
+            validationError in
             validationError.map { FragmentError(origin: object.origin, path: path, message: $0.message) }
         }
     }

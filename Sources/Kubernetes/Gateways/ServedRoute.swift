@@ -41,7 +41,9 @@ struct ServedRoute: Equatable, Sendable {
     /// The error for the first unresolved reference, if any.
     var unresolved: GatewayError? {
         for rule in spec.rules ?? [] {
-            for reference in rule.references { if case .failure(let validationError)? = backends[reference] { return validationError } }
+            for reference in rule.references {
+                if case .failure(let validationError)? = backends[reference] { return validationError }
+            }
             if rule.allFilters.contains(where: { $0.type == "ExtensionRef" }) {
                 return GatewayError("InvalidKind", "ExtensionRef filters are not supported")
             }

@@ -16,7 +16,9 @@ protocol APIObject: Codable, Equatable, Sendable {
 }
 
 extension APIObject {
-    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) { objects.changes.affectsAll = true }
+    static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
+        objects.changes.affectsAll = true
+    }
 
     /// The API path of the collection, in one namespace or in all.
     static func path(in namespace: String? = nil) -> String {

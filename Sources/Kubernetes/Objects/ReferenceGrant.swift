@@ -43,12 +43,15 @@ struct ReferenceGrantIndex {
     /// The grants by namespace.
     private let grants: [String?: [ReferenceGrant]]
 
-    init(_ objects: KubernetesObjects) { grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace) }
+    init(_ objects: KubernetesObjects) {
+        grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace)
+    }
 
     /// The key of the referenced Secret or Service, which need not exist.
     ///
     /// Throws if the reference is not permitted.
-    func key(of reference: ObjectReference, to kind: String, from referrerKind: String, in localNamespace: String) throws(GatewayError)
+    func key(of reference: ObjectReference, to kind: String, from referrerKind: String, in localNamespace: String)
+        throws(GatewayError)
         -> String
     {
         let key = reference.key(from: localNamespace)
@@ -61,7 +64,10 @@ struct ReferenceGrantIndex {
                 }
         }
         guard isGranted == true else {
-            throw GatewayError("RefNotPermitted", "no ReferenceGrant lets a \(referrerKind) of \(localNamespace) use the \(kind) \(key)")
+            throw GatewayError(
+                "RefNotPermitted",
+                "no ReferenceGrant lets a \(referrerKind) of \(localNamespace) use the \(kind) \(key)"
+            )
         }
         return key
     }

@@ -28,7 +28,12 @@ struct IngressReporter {
     /// The reports to send now.
     ///
     /// `served` has the keys of the served Ingresses.
-    mutating func dueReports(served: [String], writes: [any PendingWrite], diagnostics: [FragmentError], in objects: KubernetesObjects)
+    mutating func dueReports(
+        served: [String],
+        writes: [any PendingWrite],
+        diagnostics: [FragmentError],
+        in objects: KubernetesObjects
+    )
         -> [Report]
     {
         let now = ContinuousClock.now

@@ -102,6 +102,9 @@ enum AnnotationTable {
             .failsClosed("Apus has no ModSecurity; remove it if the site can run without it")
         ),
         ("auth-snippet auth-proxy-set-headers", .failsClosed("custom auth requests are not supported; remove it")),
-        ("ssl-passthrough", .failsClosed("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")),
+        (
+            "ssl-passthrough",
+            .failsClosed("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")
+        ),
     ]
 }

@@ -29,7 +29,9 @@ final class IngressAnnotations {
     /// The annotation's value, ignoring the ConfigMap.
     ///
     /// Nil if it is missing or empty.
-    func explicitValue(_ name: String) -> String? { (all[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
+    func explicitValue(_ name: String) -> String? {
+        (all[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 }
+    }
 
     subscript(name: String) -> String? { explicitValue(name) ?? defaults[name] }
 

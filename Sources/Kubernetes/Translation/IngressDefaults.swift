@@ -59,7 +59,9 @@ struct IngressDefaults: Equatable, Sendable {
     }
 
     /// The listener settings from a ConfigMap, with its errors and warnings.
-    static func fragment(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationFragment, faults: [FragmentError]) {
+    static func fragment(of map: ConfigMap, listeners: [String]) -> (
+        part: ConfigurationFragment, faults: [FragmentError]
+    ) {
         let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
         let reader = IngressAnnotations([:], of: origin, defaults: data)
         for key in data.keys.sorted()

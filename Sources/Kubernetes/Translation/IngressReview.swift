@@ -75,12 +75,15 @@ package struct IngressReview {
         guard let file = try? Configuration.load(yaml: text, file: "", checkRegex: checkRegex),
             let source = file.kubernetes
         else { preconditionFailure("the minimal Kubernetes configuration is invalid") }
-        var (translator, merger) = (IngressTranslator(source, resolvesReferences: false, checkRegex: checkRegex), FragmentMerger())
+        var (translator, merger) = (
+            IngressTranslator(source, resolvesReferences: false, checkRegex: checkRegex), FragmentMerger()
+        )
         var outcome = KubernetesTranslation()
         let (changes, listeners) = (ObjectChanges(affectsAll: true), IngressRouteBuilder.Listener.all(of: file))
         translator.translate(objects, after: changes, for: listeners, into: &outcome)
         outcome.finish()
-        let diagnostics = outcome.state.diagnostics + merger.merge(outcome.state.fragments, to: file, checkRegex: checkRegex).faults
+        let diagnostics =
+            outcome.state.diagnostics + merger.merge(outcome.state.fragments, to: file, checkRegex: checkRegex).faults
         let byOrigin = Dictionary(grouping: diagnostics, by: \.origin)
         let served = outcome.served.map { Finding(name: $0, diagnostics: byOrigin["ingress \($0)"] ?? []) }
         let rest = skipped.map { key, reason in

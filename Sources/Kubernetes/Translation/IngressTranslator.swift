@@ -21,7 +21,11 @@ struct IngressTranslator: Sendable {
     private var hostIndex: IngressHostIndex
     private var operatorReceipt = KubernetesTranslation.Receipt()
 
-    init(_ source: KubernetesSource, resolvesReferences: Bool = true, checkRegex: @escaping @Sendable (String) -> String?) {
+    init(
+        _ source: KubernetesSource,
+        resolvesReferences: Bool = true,
+        checkRegex: @escaping @Sendable (String) -> String?
+    ) {
         (self.source, self.resolvesReferences, self.checkRegex) = (source, resolvesReferences, checkRegex)
         hostIndex = IngressHostIndex(source: source, defaults: IngressDefaults())
     }
@@ -67,13 +71,19 @@ struct IngressTranslator: Sendable {
         let subjects = changes.services.map(IngressIndex.Dependency.service) + changes.secrets.map { .secret($0) }
         let keys = changes.ingresses.union(index.keys(of: subjects))
         guard source.namespaceSelector != nil, !changes.namespaces.isEmpty else { return keys }
-        return keys.union(objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.effectiveNamespace) }.keys)
+        return keys.union(
+            objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.effectiveNamespace) }.keys
+        )
     }
 
     /// Updates the indexes for an Ingress.
     ///
     /// Returns its old and new versions, if served.
-    private mutating func update(_ key: String, from objects: KubernetesObjects, in translation: inout KubernetesTranslation)
+    private mutating func update(
+        _ key: String,
+        from objects: KubernetesObjects,
+        in translation: inout KubernetesTranslation
+    )
         -> [ServedIngress]
     {
         let former = translatedIngresses[key]
@@ -84,7 +94,9 @@ struct IngressTranslator: Sendable {
             hostIndex.remove(former.served)
         }
         let served = ingress.map(ServedIngress.init)
-        translatedIngresses[key] = served.map { Translated(served: $0, added: former?.added ?? KubernetesTranslation.Receipt()) }
+        translatedIngresses[key] = served.map {
+            Translated(served: $0, added: former?.added ?? KubernetesTranslation.Receipt())
+        }
         translation.served[key] = served?.key
         if let served {
             index.add(served)

@@ -85,7 +85,8 @@ final class ServedIngress: Equatable, Sendable {
         hosts = (rules.isEmpty ? [""] : rules.map { $0.host ?? "" }).filter { seen.insert($0).inserted }
         aliases = annotations.list("server-alias").flatMap { $0.split(separator: " ") }.map { $0.lowercased() }
         let hasTwin = annotations.bool("from-to-www-redirect") == true && NameSyntax.isDomain(hosts[0])
-        wwwRedirectHost = !hasTwin ? nil : hosts[0].hasPrefix("www.") ? String(hosts[0].dropFirst(4)) : "www." + hosts[0]
+        wwwRedirectHost =
+            !hasTwin ? nil : hosts[0].hasPrefix("www.") ? String(hosts[0].dropFirst(4)) : "www." + hosts[0]
         isCanary = annotations.bool("canary") == true
         let target = annotations["rewrite-target"]
         usesRegex =

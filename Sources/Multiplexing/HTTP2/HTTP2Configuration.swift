@@ -35,7 +35,9 @@ package struct HTTP2Configuration: Sendable {
     }
 
     /// Creates client settings for backend connections, which are more generous than the server's.
-    package init(responseLimits limits: HeadLimits) { self.init(responseLimits: limits, window: StreamReceiveWindow.fullSize) }
+    package init(responseLimits limits: HeadLimits) {
+        self.init(responseLimits: limits, window: StreamReceiveWindow.fullSize)
+    }
 
     /// Creates client settings with a specific initial stream window.
     init(responseLimits limits: HeadLimits, window: Int) {

@@ -247,7 +247,8 @@ package final class HTTP2Session: MultiplexedSession {
 
     private func finishReset(of stream: HTTP2Stream) {
         stream.isFinished = true
-        let defaultCode: HTTP2ErrorCode = stream.input == .malformed ? .protocolError : stream.isBroken ? .cancel : .noError
+        let defaultCode: HTTP2ErrorCode =
+            stream.input == .malformed ? .protocolError : stream.isBroken ? .cancel : .noError
         self.submitReset(stream, stream.resetCode ?? defaultCode)
     }
 }

@@ -61,7 +61,8 @@ package final class HTTP3Session: MultiplexedSession {
     /// Creates the connection for an Initial packet, which must be passed to `receive` next.
     ///
     /// Returns false if out of memory.
-    package func open(_ opening: QUICInitialPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, now: UInt64) -> Bool
+    package func open(_ opening: QUICInitialPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, now: UInt64)
+        -> Bool
     {
         self.now = now
         var opening = opening.raw
@@ -151,7 +152,9 @@ package final class HTTP3Session: MultiplexedSession {
         self.ids.append(id)
         return id.withBytes { bytes in
             UnsafeMutableRawBufferPointer(start: buffer, count: ConnectionID.size).copyMemory(from: bytes)
-            return key.statelessResetSecret.withUnsafeBytes { quic_make_reset_token(token, quic_bytes(bytes), quic_bytes($0)) }
+            return key.statelessResetSecret.withUnsafeBytes {
+                quic_make_reset_token(token, quic_bytes(bytes), quic_bytes($0))
+            }
         }
     }
 
@@ -185,7 +188,9 @@ package final class HTTP3Session: MultiplexedSession {
     /// `date` is in Unix nanoseconds.
     package func sendToken(keys: QUICKeys, date: UInt64) {
         self.identity = nil
-        keys.current.addressTokenSecret.withUnsafeBytes { secret in self.withHandle { quic_send_token($0, quic_bytes(secret), date) } }
+        keys.current.addressTokenSecret.withUnsafeBytes { secret in
+            self.withHandle { quic_send_token($0, quic_bytes(secret), date) }
+        }
     }
 
     // MARK: Streams

@@ -50,7 +50,11 @@ final class HTTP3Stream: MessageStream {
         guard self.input == .section else { return self.finishSection(endsStream: true) }
         // FIN may arrive separately from the headers. Without waiting, such a GET would appear to have a body.
         self.isHeadPending = true
-        if endsStream { self.deliverPendingHead(endsStream: true) } else { self.session.streamsWithPendingHead.append(self) }
+        if endsStream {
+            self.deliverPendingHead(endsStream: true)
+        } else {
+            self.session.streamsWithPendingHead.append(self)
+        }
     }
 
     /// Passes the buffered head to the delegate.
@@ -116,7 +120,9 @@ final class HTTP3Stream: MessageStream {
     func readBody(_ chunk: inout quic_bytes) -> quic_body {
         guard self.closeCode == nil, let delegate = self.delegate else { return .goes_on }
         let waiting = delegate.pendingOutboundBytes
-        let isBlocked = !self.unacknowledgedChunks.isEmpty && self.session.unacknowledgedBytes >= HTTP3Configuration.unacknowledgedMax
+        let isBlocked =
+            !self.unacknowledgedChunks.isEmpty
+            && self.session.unacknowledgedBytes >= HTTP3Configuration.unacknowledgedMax
         let count = isBlocked ? 0 : min(waiting, Self.chunkSizeMax)
         if count > 0 {
             let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: count, alignment: 1)

@@ -5,7 +5,7 @@
 /// | bytes | content |
 /// |---|---|
 /// | 0 | ``Kind``: three bits for the kind and five for the remaining length |
-/// | 1 to 16 | one AES block with the ``QUICHome`` and six random bytes |
+/// | 1 to 16 | one AES block with the ``QUICSocketGroupID`` and six random bytes |
 /// | 17 | the slot (the socket's index among those on its port), XOR byte 1 |
 /// | 18, 19 | a copy of bytes 2 and 3, which lets the kernel tell these IDs from client-chosen ones |
 package struct ConnectionID: Hashable, Sendable {

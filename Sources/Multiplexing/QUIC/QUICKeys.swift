@@ -10,10 +10,14 @@ package struct QUICSocketGroupID: Hashable, Sendable {
         let bytes: [UInt8]
 
         /// A host, whose instances share sockets that outlive each of them.
-        package static func host(_ name: String) -> Self { Self(bytes: QUICSocketGroupID.hash("host \(name)", count: 6)) }
+        package static func host(_ name: String) -> Self {
+            Self(bytes: QUICSocketGroupID.hash("host \(name)", count: 6))
+        }
 
         /// A node that has opened sockets itself.
-        package static func node(_ name: String) -> Self { Self(bytes: QUICSocketGroupID.hash("node \(name)", count: 6)) }
+        package static func node(_ name: String) -> Self {
+            Self(bytes: QUICSocketGroupID.hash("node \(name)", count: 6))
+        }
     }
 
     package let owner: Owner
@@ -81,7 +85,9 @@ package struct QUICKeys: Sendable {
         /// Decrypts an ID's socket group.
         ///
         /// The result is random if the ID was made with another key.
-        package func socketGroup(of id: ConnectionID) -> QUICSocketGroupID { QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.block)) }
+        package func socketGroup(of id: ConnectionID) -> QUICSocketGroupID {
+            QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.block))
+        }
     }
 
     /// The key for new IDs, tokens and tickets.

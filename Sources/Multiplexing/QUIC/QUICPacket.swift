@@ -69,7 +69,9 @@ package struct QUICInitialPacket {
     package init?(_ packet: QUICPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, date: UInt64) {
         guard packet.form == .long, quic_opening_read(&self.raw, quic_bytes(packet.datagram)) else { return nil }
         for key in keys.all where !self.isAddressValidated {
-            key.addressTokenSecret.withUnsafeBytes { quic_opening_check(&self.raw, quic_bytes($0), quic_bytes(client), date) }
+            key.addressTokenSecret.withUnsafeBytes {
+                quic_opening_check(&self.raw, quic_bytes($0), quic_bytes(client), date)
+            }
         }
     }
 

@@ -40,6 +40,8 @@ final class TrailerSection: HeaderSection {
         guard endsStream else { throw .unfinishedTrailers }
         // The empty line counts too.
         let isTooLong = self.count > self.countMax || self.text.count + 2 > self.limit
-        try stream.messageEnded(trailers: isTooLong && self.grpcStatusTrailers.count > 0 ? self.grpcStatusTrailers.bytes : self.text.bytes)
+        try stream.messageEnded(
+            trailers: isTooLong && self.grpcStatusTrailers.count > 0 ? self.grpcStatusTrailers.bytes : self.text.bytes
+        )
     }
 }

@@ -5,7 +5,7 @@ import HTTPWire
 import Logging
 import Routing
 import ServiceLifecycle
-import Sharing
+import SharedTables
 import Statistics
 
 /// Shares bans and offenses with other members, persists bans, and executes ban commands.
@@ -38,7 +38,8 @@ final class BanService: Service {
             banTable, configuration, part.rpc, part.logger
         )
         self.replicators = (
-            TableReplicator(banTable.clients, name: "bans", part), TableReplicator(banTable.networks, name: "banned-networks", part)
+            TableReplicator(banTable.clients, name: "bans", part),
+            TableReplicator(banTable.networks, name: "banned-networks", part)
         )
         self.lists = BanListRefresher(banTable, client: client, logger: part.logger)
         part.rpc.handle(Self.topic) { (message: Message) in
@@ -67,7 +68,9 @@ final class BanService: Service {
                     for source in self.sources { group.addTask { await self.lists.refresh(source) } }
                     self.logNewBans()
                     rounds += 1
-                    if rounds.isMultiple(of: 30) { self.banTable.sweep(keeping: self.sources, now: WallClock.milliseconds) }
+                    if rounds.isMultiple(of: 30) {
+                        self.banTable.sweep(keeping: self.sources, now: WallClock.milliseconds)
+                    }
                 } while (try? await Task.sleep(for: .seconds(2))) != nil
             }
         }
@@ -142,11 +145,15 @@ extension BanService: BanAdmin {
         if request.duration == nil, self.banTable.table(of: subject)[subject.key] == nil {
             return .notFound("\(subject.text) is not banned directly; apus bans \(subject.text) shows matching bans")
         }
-        if request.duration != nil, let obstacle = self.rejectionReason(to: subject, request) { return .conflict(obstacle) }
+        if request.duration != nil, let obstacle = self.rejectionReason(to: subject, request) {
+            return .conflict(obstacle)
+        }
         let end = now + (request.duration?.nanoseconds ?? 0) / 1_000_000
         let reason = request.reason.isEmpty ? "by an operator" : TextSanitizer.sanitize(request.reason, maxBytes: 200)
         let record = self.banTable.set(subject, until: end, limit: request.limit ?? 0, reason: reason, now: now)
-        let replicator = self.banTable.table(of: subject) === self.banTable.clients ? self.replicators.clients : self.replicators.networks
+        let replicator =
+            self.banTable.table(of: subject) === self.banTable.clients
+            ? self.replicators.clients : self.replicators.networks
         self.logger.info(
             request.duration == nil ? "ban removed" : "client banned",
             metadata: ["client": "\(subject.text)", "reason": "\(reason)"]

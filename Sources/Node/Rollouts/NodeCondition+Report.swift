@@ -24,7 +24,8 @@ extension NodeCondition {
             counted.reasons.merge(reasons, uniquingKeysWith: +)
             for (bound, count) in zip(pool.duration.bounds + [.infinity], pool.duration.counts) {
                 counted.durations[
-                    TrafficStats.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() } ?? TrafficStats.bounds.count
+                    TrafficStats.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() }
+                        ?? TrafficStats.bounds.count
                 ] += count
             }
             self.outcomes = self.outcomes + counted

@@ -122,7 +122,8 @@ final class RolloutService: Service {
 
     private func exchange() async {
         let (name, living) = (self.rpc.localName, self.living)
-        guard self.host.isParticipating, self.machine.withLockedValue({ $0.leads(as: name, among: living, now: Self.now) })
+        guard self.host.isParticipating,
+            self.machine.withLockedValue({ $0.leads(as: name, among: living, now: Self.now) })
         else {
             self.change { $0.becomeFollower() }
             if self.host.isParticipating || self.history.current != nil {
@@ -213,7 +214,9 @@ extension RolloutService: RolloutAdmin {
         return try (outcome ?? .failure(RolloutCommandError("too many commands are waiting"))).get()
     }
 
-    private func performBegin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError) -> UInt64 {
+    private func performBegin(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError)
+        -> UInt64
+    {
         let statuses = await self.sync(nil)
         var draft = Rollout()
         switch subject {

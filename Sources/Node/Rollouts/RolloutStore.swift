@@ -73,12 +73,21 @@ struct RolloutStore: Sendable {
             try self.write(name, file.bytes, skipIfIdentical: true)
             places[file.path] = "\(self.path)/\(name)"
         }
-        return SharedFragment(name: first.path, localPaths: places, includeMatches: bundle.matches, directory: self.settings.directory)
+        return SharedFragment(
+            name: first.path,
+            localPaths: places,
+            includeMatches: bundle.matches,
+            directory: self.settings.directory
+        )
     }
 
-    private func write(_ name: String, _ bytes: [UInt8], skipIfIdentical: Bool = false) throws(InvalidConfigurationError) {
+    private func write(_ name: String, _ bytes: [UInt8], skipIfIdentical: Bool = false)
+        throws(InvalidConfigurationError)
+    {
         let path = "\(self.path)/\(name)"
-        if skipIfIdentical, (try? FileContents(path: path, maxSize: bytes.count, isRegular: true))?.bytes == bytes { return }
+        if skipIfIdentical, (try? FileContents(path: path, maxSize: bytes.count, isRegular: true))?.bytes == bytes {
+            return
+        }
         mkdir(self.path, 0o700)
         do throws(FileOperations.Failure) {
             try FileOperations.replace(path, with: bytes, isPrivate: true)

@@ -38,7 +38,9 @@ package final class SharedConfiguration: Sendable {
         let store = RolloutStore(of: local, node: Node.name(local.node.name, instance: instance))
         (self.history, self.load) = (store?.readHistory() ?? RolloutHistory(), load)
         var (selection, first, errors) = (Selection(), local, [String]())
-        let revisions = [self.history.current?.revision(for: local.node.host ?? Node.hostName()), self.history.current?.base]
+        let revisions = [
+            self.history.current?.revision(for: local.node.host ?? Node.hostName()), self.history.current?.base,
+        ]
         for case let revision? in revisions where selection.revision == nil {
             do throws(InvalidConfigurationError) {
                 guard let packed = store?.readBundle(revision.hash),

@@ -63,7 +63,9 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     var settings: UDPSessionSettings { self.listener.settings.sessions ?? self.initialSettings }
 
     /// The pool of a client's new sessions, as of the last reload; nil when no route matches.
-    func pool(for client: RawSocketAddress) -> LoopPool? { self.settings.pool(for: client).map { self.listener.pools[$0] } }
+    func pool(for client: RawSocketAddress) -> LoopPool? {
+        self.settings.pool(for: client).map { self.listener.pools[$0] }
+    }
 
     var sessionCount: Int { self.sessions.count }
 
@@ -133,7 +135,9 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         return !self.isClosed
     }
 
-    func countDropped(_ count: Int, _ loss: DatagramDropReason) { self.listener.metrics.datagrams.countDropped(count, loss) }
+    func countDropped(_ count: Int, _ loss: DatagramDropReason) {
+        self.listener.metrics.datagrams.countDropped(count, loss)
+    }
 
     func countResponses(_ arrival: ReceivedDatagrams) { self.listener.metrics.datagrams.responses.count(arrival) }
 
@@ -141,7 +145,11 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
 
     func resetIdleTimer(_ session: DatagramSession, now: UInt64) {
         let silence = self.settings.idleTimeout
-        self.worker.timers.set(session, now: now, after: self.isDraining ? min(silence, Self.drainIdleTimeout) : silence)
+        self.worker.timers.set(
+            session,
+            now: now,
+            after: self.isDraining ? min(silence, Self.drainIdleTimeout) : silence
+        )
     }
 
     /// Protects a session from eviction once its source address is known not to be spoofed.

@@ -21,7 +21,9 @@ extension DatagramSession {
     /// `mayRepeat` allows failed backends to be retried when no other is left. `send` writes to the given socket.
     func deliver(mayRepeat: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
         for _ in 0...TriedIndices.capacity {
-            if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) { return .undeliverable(end) }
+            if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) {
+                return .undeliverable(end)
+            }
             // An ICMP error refers to an earlier datagram; this one has not been sent.
             let code = send(self.upstream)
             guard DatagramSocket.isUnreachable(code) else { return .sent(code) }
@@ -101,7 +103,9 @@ extension DatagramSession {
 
     /// Whether the address has left DNS and is either silent or past its grace period.
     private func isAddressStale(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
-        guard self.addressExpiry < .max, isSilent || now >= self.addressExpiry, let address = self.address else { return false }
+        guard self.addressExpiry < .max, isSilent || now >= self.addressExpiry, let address = self.address else {
+            return false
+        }
         self.addressExpiry = .max
         return !backend.shared.isResolved(at: address)
     }

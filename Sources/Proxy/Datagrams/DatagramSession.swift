@@ -77,10 +77,16 @@ final class DatagramSession: SocketSource {
             self.end(end, now: now)
             return
         }
-        if self.progress.responseCount == 0, self.retryDatagram == nil, arrival.bytes <= Self.maxRetryBytes, arrival.count == 1 {
+        if self.progress.responseCount == 0, self.retryDatagram == nil, arrival.bytes <= Self.maxRetryBytes,
+            arrival.count == 1
+        {
             self.retryDatagram = Array(batch.content(slot, arrival))
         }
-        if self.progress.isComplete { self.end(.answered, now: now) } else { self.listener.resetIdleTimer(self, now: now) }
+        if self.progress.isComplete {
+            self.end(.answered, now: now)
+        } else {
+            self.listener.resetIdleTimer(self, now: now)
+        }
     }
 
     /// Handles responses or an ICMP error from the backend.

@@ -192,7 +192,9 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
                 return false
             }
             self.input.bytes = bytes
-            if self.deadlinePurpose != .head { self.setDeadline(.head, now: now, after: self.listener.settings.headTimeout) }
+            if self.deadlinePurpose != .head {
+                self.setDeadline(.head, now: now, after: self.listener.settings.headTimeout)
+            }
             return false
         case .rejected(let reason):
             self.input.bytes = bytes

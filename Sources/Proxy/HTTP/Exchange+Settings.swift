@@ -45,7 +45,9 @@ extension Exchange {
     }
 
     /// A hash of the client and path, which lets passive health checks tell one failing request from many.
-    var requestFingerprint: UInt64 { RequestFingerprint.make(client: self.connection.client.address, head: self.requestHead) }
+    var requestFingerprint: UInt64 {
+        RequestFingerprint.make(client: self.connection.client.address, head: self.requestHead)
+    }
 
     /// Sets the exchange's pool.
     ///

@@ -106,7 +106,9 @@ final class Exchange {
     }
 
     @inline(__always)
-    private func admitAndLog(_ raw: UnsafeRawBufferPointer, at listener: LoopListener, now: UInt64) -> RequestDestination {
+    private func admitAndLog(_ raw: UnsafeRawBufferPointer, at listener: LoopListener, now: UInt64)
+        -> RequestDestination
+    {
         let destination = self.admit(raw, now: now)
         if let log = self.worker.accessLog, listener.isLogged {
             self.logLine = Accounting.beginLine(of: self, raw, in: log)
@@ -137,7 +139,9 @@ final class Exchange {
         if Admission.isMisdirected(self.parser.request.host.slice(of: raw), on: connection.stream) {
             return self.prepare(for: .rejection(RequestRejection(.misdirected)), raw)
         }
-        if listener.settings.oidcAuthenticators != nil, let step = self.handleOIDCEndpoint(raw) { return self.prepare(for: step, raw) }
+        if listener.settings.oidcAuthenticators != nil, let step = self.handleOIDCEndpoint(raw) {
+            return self.prepare(for: step, raw)
+        }
         return self.findRoute(raw, search)
     }
 
@@ -210,7 +214,9 @@ final class Exchange {
     // MARK: Rewrite
 
     /// Rewrites the head for the pool, or returns another destination if the request must not be forwarded.
-    private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: ForwardingOptions) -> RequestDestination {
+    private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: ForwardingOptions)
+        -> RequestDestination
+    {
         let upgrade = self.parser.request.hasUpgrade ? Tunnel.requestedProtocol(of: self, raw) : nil
         if let upgrade {
             self.ensureExtras().upgrade = upgrade
@@ -313,7 +319,8 @@ final class Exchange {
         self.backend = backend
         self.attempt = Attempt(lease)
         if !self.needsNewConnection {
-            let pooled = pool.hasDedicatedConnections ? pool.leaseDedicated(for: self) : pool.leaseIdle(backend: backend)
+            let pooled =
+                pool.hasDedicatedConnections ? pool.leaseDedicated(for: self) : pool.leaseIdle(backend: backend)
             if let pooled {
                 self.attach(pooled, pool: pool, now: now)
                 return
@@ -379,7 +386,9 @@ final class Exchange {
         Accounting.recordMetrics(self, reason, extras?.errorDetail, now: now)
         if self.connection.listener.isLogged { self.worker.requests.record(self, reason, now: now) }
         if let extras, reason != .banned { Accounting.applyBanRules(of: self, extras) }
-        if let line = self.logLine.take() { Accounting.finishLine(line, of: self, extras, reason, trace: trace, now: now) }
+        if let line = self.logLine.take() {
+            Accounting.finishLine(line, of: self, extras, reason, trace: trace, now: now)
+        }
         self.identity.reset()
     }
 }

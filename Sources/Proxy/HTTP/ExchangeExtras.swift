@@ -15,7 +15,7 @@ final class ExchangeExtras {
     var errorPageContext: ErrorPageContext?
     var file: FileBody?
     var compressed: CompressedBody?
-    /// The client's `If-None-Match` value, if it was rewritten for the backend; see ``EncodedTag``.
+    /// The client's `If-None-Match` value, if it was rewritten for the backend; see ``CompressedETag``.
     var clientETags: [UInt8]?
     /// Set while the request is suspended before a backend is picked.
     var suspension: Suspension?

@@ -62,7 +62,9 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
 
     // MARK: Streams
 
-    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate { DownstreamStream(stream, connection: self) }
+    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate {
+        DownstreamStream(stream, connection: self)
+    }
 
     func streamBegan(_ stream: DownstreamStream) {
         if stream.requestsUpgrade { self.tunnels.append(stream) }

@@ -79,7 +79,9 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Called at the end of an event loop's iteration, before the session is asked for its output.
     func willFlush() {}
 
-    final override var unsentBytes: Int { self.transport?.isWritable == false ? self.transport?.unacknowledgedBytes ?? 0 : 0 }
+    final override var unsentBytes: Int {
+        self.transport?.isWritable == false ? self.transport?.unacknowledgedBytes ?? 0 : 0
+    }
 
     // MARK: Events of the connection
 

@@ -47,7 +47,9 @@ extension UpstreamHandler: StreamOwner {
     }
 
     /// Keeps the backend's never-indexed response headers out of the client's compression tables too.
-    func setNeverIndexedHeaders(_ names: [[UInt8]]) { self.exchange?.connection.stream?.stream.sensitiveHeaderNames = names }
+    func setNeverIndexedHeaders(_ names: [[UInt8]]) {
+        self.exchange?.connection.stream?.stream.sensitiveHeaderNames = names
+    }
 
     func streamFailed(_ error: any Error) {
         if self.pool.settings.negotiatesProtocol, case HTTP2BackendError.otherProtocol = error {

@@ -35,7 +35,9 @@ extension UpstreamHTTP2 {
         case .next(let rest):
             let waiting = self.takeWaiting()
             self.markClosed()
-            guard !waiting.isEmpty, !self.connectionPool.connect(rest, backend: self.backend, for: waiting) else { return }
+            guard !waiting.isEmpty, !self.connectionPool.connect(rest, backend: self.backend, for: waiting) else {
+                return
+            }
             for owner in waiting { owner.streamFailed(self.connectionError ?? ChannelError.eof) }
         case .exhausted(let reason):
             self.connectionError = reason

@@ -34,7 +34,13 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     var isUnresponsive = false
     var connectionError: (any Error)?
 
-    init(connectionPool: HTTP2ConnectionPool, pool: LoopPool, backend: LoopBackend, tls: TLSConnectionState?, host: String?) {
+    init(
+        connectionPool: HTTP2ConnectionPool,
+        pool: LoopPool,
+        backend: LoopBackend,
+        tls: TLSConnectionState?,
+        host: String?
+    ) {
         self.connectionPool = connectionPool
         self.pool = pool
         self.backend = backend
@@ -58,7 +64,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.flushLater()
     }
 
-    private func scheduleLivenessCheck() { self.worker.timers.set(self, now: self.worker.now, after: HTTP2PingMonitor.checkInterval) }
+    private func scheduleLivenessCheck() {
+        self.worker.timers.set(self, now: self.worker.now, after: HTTP2PingMonitor.checkInterval)
+    }
 
     // MARK: Streams
 

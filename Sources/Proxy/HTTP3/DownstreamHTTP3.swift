@@ -29,7 +29,12 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
     private var failure: HandshakeFailure?
     private var isClosed = false
 
-    init(_ configuration: HTTP3Configuration, initialID: ConnectionID, by clientPath: QUICClientPath, at endpoint: QUICEndpoint) {
+    init(
+        _ configuration: HTTP3Configuration,
+        initialID: ConnectionID,
+        by clientPath: QUICClientPath,
+        at endpoint: QUICEndpoint
+    ) {
         let (listener, remote) = (endpoint.listener, clientPath.path.client.endpoint)
         let client = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: true)
         let origin = ClientOrigin(client, proxyHeader: nil, at: listener)
@@ -137,7 +142,9 @@ final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection,
 
     // MARK: Streams
 
-    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate { DownstreamStream(stream, connection: self) }
+    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate {
+        DownstreamStream(stream, connection: self)
+    }
 
     func streamBegan(_ stream: DownstreamStream) {
         self.perform(self.machine.streamBegan())
@@ -248,7 +255,8 @@ extension DownstreamHTTP3: QUICSessionDelegate {
     func accepts(name: String?, certificates: [[UInt8]]) -> Bool {
         guard let tls = self.listener.settings.tls else { return false }
         self.failure =
-            self.endpoint.hasCapacity ? self.security.establish(name: name, certificates: certificates, by: tls) : .limit
+            self.endpoint.hasCapacity
+            ? self.security.establish(name: name, certificates: certificates, by: tls) : .limit
         return self.failure == nil
     }
 }

@@ -28,7 +28,8 @@ extension ProxyServer {
         }
     }
 
-    func startQUIC(_ ports: [QUICSockets], of name: String, dispatchers: [ConnectionDispatcher]) async -> [QUICAcceptor] {
+    func startQUIC(_ ports: [QUICSockets], of name: String, dispatchers: [ConnectionDispatcher]) async -> [QUICAcceptor]
+    {
         var acceptors: [QUICAcceptor] = []
         for sockets in ports {
             let accepting = self.cluster.accepting

@@ -24,7 +24,9 @@ extension QUICEndpoint {
             let home = key.socketGroup(of: id)
             switch home == self.home ? nil : self.shared.status(of: home.owner) {
             case nil where home == self.home && (id.slot == self.slot || self.sockets.isFree(id.slot)), .gone:
-                return self.sendStateless(.reset, by: clientPath, now: now) { packet.writeStatelessReset(to: $0, key: key) }
+                return self.sendStateless(.reset, by: clientPath, now: now) {
+                    packet.writeStatelessReset(to: $0, key: key)
+                }
             case .alive(var address) where clientPath.relay == nil && packet.datagram.count <= Self.maxForwardedSize:
                 guard self.forwardLimit.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
                 address.port = Int(home.port)
@@ -69,7 +71,10 @@ extension QUICEndpoint {
         guard let address = try? SocketAddress(ipAddress: host.addressText, port: Int(relayed.ingress.port)) else {
             return
         }
-        let clientPath = QUICClientPath(path: path, relay: QUICClientPath.Relay(address: address, slot: relayed.ingress.slot))
+        let clientPath = QUICClientPath(
+            path: path,
+            relay: QUICClientPath.Relay(address: address, slot: relayed.ingress.slot)
+        )
         relayed.packet.withUnsafeBytes { self.handleDatagram($0, by: clientPath, ecn: relayed.ecn, now: now) }
     }
 }

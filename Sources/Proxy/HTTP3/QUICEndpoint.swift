@@ -45,7 +45,10 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         self.shared = shared
         self.home = shared.home(of: sockets)
         self.relay = QUICRelay(from: sockets.address)
-        self.replySocket = DatagramReplySocket(socket: sockets.descriptors[slot], isIPv6: sockets.address.protocol == .inet6) {
+        self.replySocket = DatagramReplySocket(
+            socket: sockets.descriptors[slot],
+            isIPv6: sockets.address.protocol == .inet6
+        ) {
             dispatcher.listener.metrics.countPackets($0, .unsent)
         }
         super.init()
@@ -77,7 +80,12 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
             var rest = batch.content(slot, arrival)[...]
             while !rest.isEmpty {
                 let datagram = arrival.segmentSize > 0 ? rest.prefix(arrival.segmentSize) : rest
-                self.handleDatagram(UnsafeRawBufferPointer(rebasing: datagram), by: clientPath, ecn: control.ecn, now: now)
+                self.handleDatagram(
+                    UnsafeRawBufferPointer(rebasing: datagram),
+                    by: clientPath,
+                    ecn: control.ecn,
+                    now: now
+                )
                 rest = rest.dropFirst(datagram.count)
             }
         }
@@ -88,7 +96,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     func handleDatagram(_ datagram: UnsafeRawBufferPointer, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         guard let packet = QUICPacket(datagram) else { return self.count(.dropped) }
         guard packet.form != .otherVersion else {
-            return self.sendStateless(.versionNegotiation, by: clientPath, now: now) { packet.writeVersionNegotiation(to: $0) }
+            return self.sendStateless(.versionNegotiation, by: clientPath, now: now) {
+                packet.writeVersionNegotiation(to: $0)
+            }
         }
         guard let id = packet.id else { return self.count(.dropped) }
         if let connection = self.connections[id] {
@@ -121,16 +131,21 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     private func admit(_ packet: QUICPacket, id: ConnectionID, by clientPath: QUICClientPath, ecn: UInt8, now: UInt64) {
         let date = WallClock.nanoseconds
         // A client that gets no reply retransmits, and then reaches another instance.
-        guard !self.isDrainRequested || !self.sockets.isInherited, !self.listener.rejects(clientPath.path.client.address),
+        guard !self.isDrainRequested || !self.sockets.isInherited,
+            !self.listener.rejects(clientPath.path.client.address),
             let keys = self.shared.keys,
-            let opening = clientPath.path.client.withBytes({ QUICInitialPacket(packet, from: $0, keys: keys, date: date) })
+            let opening = clientPath.path.client.withBytes({
+                QUICInitialPacket(packet, from: $0, keys: keys, date: date)
+            })
         else { return self.count(.dropped) }
-        guard !self.isDrainRequested, !opening.hasInvalidRetryToken, self.hasCapacity, let configuration = self.listener.settings.http3
+        guard !self.isDrainRequested, !opening.hasInvalidRetryToken, self.hasCapacity,
+            let configuration = self.listener.settings.http3
         else {
             return self.sendStateless(.refused, by: clientPath, now: now) { opening.writeRejection(to: $0) }
         }
         let limit = max(1, self.listener.settings.handshakes.limit / self.worker.loopCount)
-        if opening.isAddressValidated || self.handshakes.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
+        if opening.isAddressValidated
+            || self.handshakes.count < min(limit / 2, max(1, Self.retryThreshold / self.worker.loopCount))
         {
             // As with TCP, the oldest handshake makes room for the newest.
             if self.handshakes.count >= limit { self.handshakes.first?.failHandshake(.limit) }
@@ -143,7 +158,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         }
         let next = keys.current.makeID(self.home, slot: self.slot)
         self.sendStateless(.retry, by: clientPath, now: now) { target in
-            clientPath.path.client.withBytes { opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date) }
+            clientPath.path.client.withBytes {
+                opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date)
+            }
         }
     }
 
@@ -179,7 +196,12 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Sends a stateless response, such as a Retry or reset.
     ///
     /// `write` returns its length.
-    func sendStateless(_ outcome: QUICPacketOutcome, by clientPath: QUICClientPath, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
+    func sendStateless(
+        _ outcome: QUICPacketOutcome,
+        by clientPath: QUICClientPath,
+        now: UInt64,
+        _ write: (UnsafeMutableRawPointer) -> Int
+    ) {
         guard self.statelessResponseLimit.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
         let count = write(self.worker.packets.buffer)
         self.count(count > 0 ? outcome : .dropped)
@@ -191,7 +213,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Accepts the connections already queued on the socket, then stops accepting and drains all connections.
     func drain() {
         var calls = 0
-        while calls < Self.maxFinalReads, self.receive(from: self.replySocket.socket, now: self.worker.now) { calls += 1 }
+        while calls < Self.maxFinalReads, self.receive(from: self.replySocket.socket, now: self.worker.now) {
+            calls += 1
+        }
         self.isDrainRequested = true
         for connection in Array(self.connections.values) { connection.drain() }
         self.closeIfDrained()

@@ -42,7 +42,8 @@ extension ProxyServer {
 
     /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.
     static func initialCapacity(_ node: Configuration.NodeSettings, loops: Int) -> Capacity {
-        let files = ProcessLimits.raiseOpenFileLimit() - self.reservedDescriptors - self.reservedDescriptorsPerLoop * loops
+        let files =
+            ProcessLimits.raiseOpenFileLimit() - self.reservedDescriptors - self.reservedDescriptorsPerLoop * loops
         let limit = node.maxConnections ?? max(loops, files / 2)
         let ceiling = AdaptiveConnectionLimit(minimum: loops, maximum: limit)
         if let memory = node.maxMemory { return Capacity(ceiling: ceiling, memory: memory, isMemoryShared: false) }
@@ -55,7 +56,10 @@ extension ProxyServer {
         var rejectedCount: UInt64 = 0
         for worker in self.workers {
             let seen = try? await worker.eventLoop.submit {
-                (total: worker.clients.rejectedTotal, abuses: worker.abuses.take(), refused: worker.rejectedClients.take())
+                (
+                    total: worker.clients.rejectedTotal, abuses: worker.abuses.take(),
+                    refused: worker.rejectedClients.take()
+                )
             }.get()
             rejectedCount &+= seen?.total ?? 0
             self.log(seen?.abuses ?? [])

@@ -54,9 +54,15 @@ final class ListenerRoutes: Sendable {
         let oidcSites: [OIDCAuthenticatorSet.Site]
         let requirements: Requirements
 
-        init(_ compiled: CompiledRouteGroup, of listener: Listener, authCache: AuthResultCache, oidcAuthenticators: inout OIDCAuthenticatorSet?) throws
-        {
-            let access = try compiled.routes.map { try RouteAccessPolicy($0, authCache: authCache, oidcAuthenticators: &oidcAuthenticators) }
+        init(
+            _ compiled: CompiledRouteGroup,
+            of listener: Listener,
+            authCache: AuthResultCache,
+            oidcAuthenticators: inout OIDCAuthenticatorSet?
+        ) throws {
+            let access = try compiled.routes.map {
+                try RouteAccessPolicy($0, authCache: authCache, oidcAuthenticators: &oidcAuthenticators)
+            }
             (self.compiled, self.access) = (compiled, access.contains { $0 != nil } ? access : [])
             self.oidcSites = OIDCAuthenticatorSet.Site.all(of: compiled.routes, access)
             self.requirements = Requirements(compiled.routes, of: listener)
@@ -77,7 +83,12 @@ final class ListenerRoutes: Sendable {
     /// Compiles a listener's routes, and throws if one is invalid.
     ///
     /// Pass the previous routes for reuse only if no files need to be reloaded.
-    init(_ listener: Listener, limiters: LimiterFactory, limits: ListenerSettings.SharedResources, previous: ListenerRoutes?)
+    init(
+        _ listener: Listener,
+        limiters: LimiterFactory,
+        limits: ListenerSettings.SharedResources,
+        previous: ListenerRoutes?
+    )
         throws
     {
         var baseListener = listener
@@ -93,13 +104,26 @@ final class ListenerRoutes: Sendable {
                 groups.append(known)
             } else {
                 let compiled = try CompiledRouteGroup(routes, group: index, limiters: limiters, prepared: &prepared)
-                groups.append(try Group(compiled, of: listener, authCache: limits.authCache, oidcAuthenticators: &oidcAuthenticators))
+                groups.append(
+                    try Group(
+                        compiled,
+                        of: listener,
+                        authCache: limits.authCache,
+                        oidcAuthenticators: &oidcAuthenticators
+                    )
+                )
             }
             requirements.add(groups[index].requirements)
         }
         oidcAuthenticators?.serveEndpoints(at: groups.flatMap(\.oidcSites))
-        (self.groups, self.requirements, self.layout, self.oidcAuthenticators) = (groups, requirements, layout, oidcAuthenticators)
-        self.router = Router(groups: groups.map(\.compiled), buckets: layout.buckets, hasPathKeyedLimit: listener.hasPathKeyedLimit)
+        (self.groups, self.requirements, self.layout, self.oidcAuthenticators) = (
+            groups, requirements, layout, oidcAuthenticators
+        )
+        self.router = Router(
+            groups: groups.map(\.compiled),
+            buckets: layout.buckets,
+            hasPathKeyedLimit: listener.hasPathKeyedLimit
+        )
     }
 
     /// The access policies by group and route.

@@ -1,5 +1,5 @@
-import Access
 import ApusConfiguration
+import Auth
 import Backends
 import Certificates
 import EventLoops
@@ -32,7 +32,7 @@ struct ListenerSettings: Sendable {
     /// The minimum client transfer rate in bytes per second, or 0 for none.
     let minRate: UInt64
     let fallbackHost: [UInt8]
-    /// The listener's part of the loop detection token; see ``LoopMark``.
+    /// The listener's part of the loop detection token; see ``CDNLoopToken``.
     let loopToken: PinnedString
     /// The `Via` header added to requests, if any.
     let via: ViaHeader?
@@ -87,7 +87,9 @@ struct ListenerSettings: Sendable {
         let authenticated: HeaderNameSet
 
         init?(_ requirements: ListenerRoutes.Requirements) {
-            (self.hidden, self.authenticated) = (HeaderNameSet(requirements.hiddenHeaders), HeaderNameSet(requirements.identityHeaders))
+            (self.hidden, self.authenticated) = (
+                HeaderNameSet(requirements.hiddenHeaders), HeaderNameSet(requirements.identityHeaders)
+            )
             if self.hidden.isEmpty && self.authenticated.isEmpty { return nil }
         }
     }
@@ -138,7 +140,7 @@ struct ListenerSettings: Sendable {
     /// Compiles a listener's settings, and throws if a route is invalid.
     ///
     /// `fallbackHost` is used for requests without a host. `limits` is nil for a standalone listener. `loopIdentity`
-    /// names the node in ``LoopMark``. See ``ListenerRoutes`` for the reuse of previous routes.
+    /// names the node in ``CDNLoopToken``. See ``ListenerRoutes`` for the reuse of previous routes.
     init(
         _ listener: Listener,
         fallbackHost: String,
@@ -150,15 +152,22 @@ struct ListenerSettings: Sendable {
         self.name = listener.name
         self.loopToken = PinnedString(CDNLoopToken.prefix(node: loopIdentity, listener: listener.name))
         self.via = listener.via.map { ViaHeader($0) }
-        let limits = limits ?? SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
+        let limits =
+            limits ?? SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
         self.slots = limits.slots
         let factory = limits.limiterFactory(for: listener)
         self.bans = factory.bans
         self.arrivalLimits = L4ClientLimits(listener, factory: factory)
         let routes = try ListenerRoutes(listener, limiters: factory, limits: limits, previous: previous)
-        (self.routes, self.router, self.access, self.oidcAuthenticators) = (routes, routes.router, routes.access, routes.oidcAuthenticators)
+        (self.routes, self.router, self.access, self.oidcAuthenticators) = (
+            routes, routes.router, routes.access, routes.oidcAuthenticators
+        )
         let requirements = routes.requirements
-        self.challenges = HTTPChallengeResponder(limits.issued, listener: listener, isRouted: requirements.routesACMEChallenges)
+        self.challenges = HTTPChallengeResponder(
+            limits.issued,
+            listener: listener,
+            isRouted: requirements.routesACMEChallenges
+        )
         self.requestLimits = ListenerRequestLimits(listener, factory: factory, limits: limits)
         self.traces = TraceSettings(listener)
         self.maps = limits.maps
@@ -193,19 +202,26 @@ struct ListenerSettings: Sendable {
         self.requestsClientCertificates = listener.tls?.clientCertificates != nil
         self.strictTransport = listener.tls?.hsts.map { Array($0.headerValue.utf8) }
         self.sessions = UDPSessionSettings(listener)
-        self.tokenParameters = requirements.tokenParameters.isEmpty ? nil : Set(requirements.tokenParameters.map { Array($0.utf8) })
+        self.tokenParameters =
+            requirements.tokenParameters.isEmpty ? nil : Set(requirements.tokenParameters.map { Array($0.utf8) })
     }
 }
 
 extension ListenerSettings.SharedResources {
     fileprivate func limiterFactory(for listener: Listener) -> LimiterFactory {
-        let bans = self.bans.map { ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, buckets: self.buckets) }
+        let bans = self.bans.map {
+            ListenerBans(listener, excepted: $0.excepted, banTable: $0.book, buckets: self.buckets)
+        }
         return LimiterFactory(listener: listener.name, table: self.buckets, clients: self.clients, bans: bans)
     }
 }
 
 extension ListenerRequestLimits {
-    fileprivate convenience init?(_ listener: Listener, factory: LimiterFactory, limits: ListenerSettings.SharedResources) {
+    fileprivate convenience init?(
+        _ listener: Listener,
+        factory: LimiterFactory,
+        limits: ListenerSettings.SharedResources
+    ) {
         self.init(
             limits: factory.limits(listener.rateLimit, listener.clientLimit, bans: listener.bans),
             slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)

@@ -66,7 +66,12 @@ extension ProxyServer {
         do {
             for inherited in self.inherited where inherited.isFor(listener) {
                 bound.append(
-                    try self.makeBoundListener(listener, tls: tls, slots: slots, on: try ListeningSocket.adopt(inherited))
+                    try self.makeBoundListener(
+                        listener,
+                        tls: tls,
+                        slots: slots,
+                        on: try ListeningSocket.adopt(inherited)
+                    )
                 )
             }
             if bound.isEmpty {
@@ -173,10 +178,17 @@ extension ProxyServer {
         return dispatchers
     }
 
-    private func acceptor(of bound: BoundListener, dispatchers: [ConnectionDispatcher]) async throws -> any ConnectionAcceptor {
+    private func acceptor(of bound: BoundListener, dispatchers: [ConnectionDispatcher]) async throws
+        -> any ConnectionAcceptor
+    {
         let errorLogger = AcceptErrorLogger(listener: bound.listener.name, logger: self.logger)
         if let sessions = bound.settings.sessions {
-            return try await DatagramAcceptor.start(bound, settings: sessions, dispatchers: dispatchers, errorLogger: errorLogger)
+            return try await DatagramAcceptor.start(
+                bound,
+                settings: sessions,
+                dispatchers: dispatchers,
+                errorLogger: errorLogger
+            )
         }
         if bound.socket.isInherited {
             return try InheritedAcceptor.start(
@@ -189,7 +201,12 @@ extension ProxyServer {
         }
         // Different listeners are accepted on different loops.
         let index = self.state.withLockedValue { $0.listeners.count } % dispatchers.count
-        return try await SocketAcceptor.start(bound.socket, on: dispatchers[index], dispatchers: dispatchers, errorLogger: errorLogger)
+        return try await SocketAcceptor.start(
+            bound.socket,
+            on: dispatchers[index],
+            dispatchers: dispatchers,
+            errorLogger: errorLogger
+        )
     }
 }
 

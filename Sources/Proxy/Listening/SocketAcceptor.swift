@@ -79,7 +79,9 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         guard self.isWatching else { return }
         // Querying the backlog is cheaper than a failed accept, which costs a tenth of a short request.
         let waiting = StreamSocket.waitingConnections(in: self.socket.descriptor)
-        self.accept(atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.maxAcceptsPerIteration))
+        self.accept(
+            atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.maxAcceptsPerIteration)
+        )
     }
 
     /// Accepts up to `count` connections, within the connection limit.

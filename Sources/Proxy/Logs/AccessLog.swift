@@ -11,7 +11,7 @@ final class AccessLog: Sendable {
     let output: LogOutput
     /// Nil for the JSON format.
     let template: AccessLogTemplate?
-    /// Whether secrets in URLs are redacted by ``ShownURL``.
+    /// Whether secrets in URLs are redacted by ``URLRedactor``.
     let redacts: Bool
     /// The maximum line length in bytes, including the line feed.
     let maxLineLength: Int

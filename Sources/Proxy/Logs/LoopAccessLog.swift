@@ -224,7 +224,12 @@ final class LoopAccessLog: @unchecked Sendable {
     }
 
     /// Writes pool and backend, and the reason if the request failed.
-    func writeUpstream(pool: LoopPool?, backend: SharedBackend?, reason: LocalResponseReason?, to line: inout ByteBuffer) {
+    func writeUpstream(
+        pool: LoopPool?,
+        backend: SharedBackend?,
+        reason: LocalResponseReason?,
+        to line: inout ByteBuffer
+    ) {
         if let pool {
             line.writeStaticString(",\"pool\":\"")
             line.writeEscaped(pool.settings.name)

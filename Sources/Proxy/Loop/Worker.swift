@@ -210,7 +210,9 @@ final class Worker: @unchecked Sendable {
     func backendMoved(_ backend: SharedBackend, of shared: SharedPool) {
         self.datagrams?.backendMoved(backend, now: self.now)
         guard let pool = self.pool(of: shared) else { return }
-        for loopBackend in pool.usedBackends where loopBackend.shared === backend { pool.invalidateConnections(to: loopBackend) }
+        for loopBackend in pool.usedBackends where loopBackend.shared === backend {
+            pool.invalidateConnections(to: loopBackend)
+        }
     }
 
     /// Closes a backend's idle connections and returns their number.

@@ -115,7 +115,11 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         while self.bytes.readableBytes > 0 {
             let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadParseResult in
                 guard self.progress.mayBeComplete(raw, limits: Self.headLimits) else { return .incomplete }
-                return parser.parseResponseWithFallback(raw, limits: Self.headLimits, requestMethod: self.request?.method ?? .get)
+                return parser.parseResponseWithFallback(
+                    raw,
+                    limits: Self.headLimits,
+                    requestMethod: self.request?.method ?? .get
+                )
             }
             switch outcome {
             case .incomplete: return true

@@ -96,7 +96,7 @@ final class BackendCounter {
 /// The backends of a pool on one event loop, in the order of its list.
 struct LoopBackends {
     private(set) var current: [LoopBackend]
-    /// The version of the ``PoolRoster`` that this list reflects.
+    /// The version of the ``PoolBackendList`` that this list reflects.
     private var rosterNumber: Int
     /// The accumulated counters of removed backends.
     private let removedCounter: BackendCounter

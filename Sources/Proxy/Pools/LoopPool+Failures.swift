@@ -22,7 +22,7 @@ extension LoopPool {
     /// Records a backend failure.
     ///
     /// A failure that the pool's rules ignore counts as neither failure nor success for health. `request` is the failed
-    /// request's ``RequestMark``, evaluated only if needed.
+    /// request's ``RequestFingerprint``, evaluated only if needed.
     func recordFailure(_ failure: BackendFailure, backend: LoopBackend, of request: @autoclosure () -> UInt64) {
         backend.counts.failures &+= 1
         backend.shared.requestFailed(failure)

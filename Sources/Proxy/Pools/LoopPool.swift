@@ -53,7 +53,9 @@ final class LoopPool: @unchecked Sendable {
         self.list = previous.map { LoopBackends(snapshot.backendList, previous: $0.list ?? $0.makeList()) }
         self.metrics = previous?.metrics ?? PoolMetrics()
         self.retryBudget = RetryBudget(percent: shared.settings.retryBudget, loops: worker.loopCount)
-        if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol { self.http2 = HTTP2ConnectionPool(pool: self) }
+        if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol {
+            self.http2 = HTTP2ConnectionPool(pool: self)
+        }
     }
 
     /// The current backends, in order.
@@ -184,7 +186,8 @@ final class LoopPool: @unchecked Sendable {
         let backend = upstream.backend
         let isExtra = backend.idle.count >= self.settings.keepalive
         guard upstream.isOpen, !upstream.isStream, self.connectionPool(to: backend) == nil,
-            upstream.generation == backend.generation, self.allowsKeepAlive(backend: backend), backend.shared.allowsKeepAlive(now: now),
+            upstream.generation == backend.generation, self.allowsKeepAlive(backend: backend),
+            backend.shared.allowsKeepAlive(now: now),
             !isExtra || self.worker.mayKeepExtra
         else {
             upstream.close()

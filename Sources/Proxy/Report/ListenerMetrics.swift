@@ -12,7 +12,7 @@ struct ListenerMetrics: Sendable {
     var accepted: UInt64 = 0
     /// Failures to accept, such as too many open files.
     var acceptFailures: UInt64 = 0
-    /// Local errors and aborts before a pool was chosen, indexed by ``AnswerReason``.
+    /// Local errors and aborts before a pool was chosen, indexed by ``LocalResponseReason``.
     var reasons: [UInt64] = Array(repeating: 0, count: LocalResponseReason.allCases.count)
     /// TLS handshakes that were completed.
     var handshakes: UInt64 = 0
@@ -21,7 +21,7 @@ struct ListenerMetrics: Sendable {
 
     /// Requests by ``HTTPVersion``.
     var versions = SIMD4<UInt64>()
-    /// QUIC packets, indexed by ``QUICOutcome``.
+    /// QUIC packets, indexed by ``QUICPacketOutcome``.
     private(set) var packets: [UInt64] = Array(repeating: 0, count: QUICPacketOutcome.allCases.count)
 
     /// The counters of a UDP listener.

@@ -6,7 +6,7 @@ import Statistics
 struct PoolMetrics: Sendable {
     /// Responses by their status codes.
     private(set) var responses = SparseCounts()
-    /// Local errors and aborts, by ``AnswerReason``.
+    /// Local errors and aborts, by ``LocalResponseReason``.
     var reasons = SparseCounts()
     /// Rejected backend responses, by the rule they violated.
     var invalidResponses: [String: UInt64] = [:]

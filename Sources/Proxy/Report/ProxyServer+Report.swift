@@ -124,7 +124,10 @@ extension ProxyServer {
         func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
         let roster = supervision.roster
         let matching = zip(roster.configured, roster.backends).filter { matches($0.0) }.map { ObjectIdentifier($0.1) }
-        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(pools: [pool], backends: Set(matching)))
+        let counts = await MergedLoopMetrics(
+            of: self.workers,
+            only: MetricsSelection(pools: [pool], backends: Set(matching))
+        )
         return Self.backends(counts, supervision, where: matches)
     }
 
@@ -157,7 +160,9 @@ extension ProxyServer {
             .map(\.settings.name)
     }
 
-    private static func pool(_ shared: SharedPool, _ counts: MergedLoopMetrics, _ supervision: SupervisorState) -> PoolReport {
+    private static func pool(_ shared: SharedPool, _ counts: MergedLoopMetrics, _ supervision: SupervisorState)
+        -> PoolReport
+    {
         var pool = PoolReport()
         pool.name = shared.settings.name
         pool.algorithm = shared.settings.algorithm.rawValue

@@ -44,7 +44,8 @@ package final class RequestWatch: Sendable {
         guard status >= self.filter.lowestStatus, status <= self.filter.highestStatus else { return false }
         if let pool = self.filter.pool, exchange.pool?.settings.name != pool { return false }
         if let network = self.network, exchange.connection.client.address.map(network.contains) != true { return false }
-        return self.path.isEmpty || exchange.requestLine.withParts { _, place, host in place[host...].starts(with: self.path) }
+        return self.path.isEmpty
+            || exchange.requestLine.withParts { _, place, host in place[host...].starts(with: self.path) }
     }
 }
 

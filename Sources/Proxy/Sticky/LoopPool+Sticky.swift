@@ -17,7 +17,10 @@ extension LoopPool {
     func acquire(substituteKey key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard self.acquireSlot() else { return .full }
         let nameHashes = self.roster.sticky?.nameHashes ?? []
-        return self.lease(self.currentSnapshot.table.acquire(key: key, nameHashes: nameHashes, tried: tried.indices), now: now)
+        return self.lease(
+            self.currentSnapshot.table.acquire(key: key, nameHashes: nameHashes, tried: tried.indices),
+            now: now
+        )
     }
 
     func stickyMissReason(_ backend: LoopBackend, tried: TriedBackends) -> StickySession.Result {

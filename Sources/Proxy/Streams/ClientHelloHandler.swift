@@ -65,7 +65,9 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
         self.isDone = true
         let bytes = self.bytes
         self.bytes = ByteBuffer()
-        if self.onResult(outcome, context), bytes.readableBytes > 0 { context.fireChannelRead(self.wrapInboundOut(bytes)) }
+        if self.onResult(outcome, context), bytes.readableBytes > 0 {
+            context.fireChannelRead(self.wrapInboundOut(bytes))
+        }
         if let event { context.fireUserInboundEventTriggered(event) }
         context.pipeline.syncOperations.removeHandler(self, promise: nil)
     }

@@ -46,7 +46,9 @@ extension ProxyServer {
                     let metadata: Logger.Metadata = [label: "\(name)", "reason": "\(reason)"]
                     logger.warning("rejecting client certificates: no valid CRL", metadata: metadata)
                 }
-                guard change == .reloaded, before == nil || (files as? BackendTLS)?.context !== before else { return nil }
+                guard change == .reloaded, before == nil || (files as? BackendTLS)?.context !== before else {
+                    return nil
+                }
                 return files
             } as [any WatchedFiles]
         }

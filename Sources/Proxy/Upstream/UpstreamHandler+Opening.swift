@@ -37,7 +37,11 @@ extension UpstreamHandler {
         }
         self.opening?.isAccepted = true
         let now = self.pool.worker.now
-        self.pool.worker.timers.set(self, now: now, after: opening.round.deadline > now ? opening.round.deadline - now : 1)
+        self.pool.worker.timers.set(
+            self,
+            now: now,
+            after: opening.round.deadline > now ? opening.round.deadline - now : 1
+        )
     }
 
     /// Hands the connection to the HTTP/2 pool if ALPN selected `h2`, or else marks it ready.

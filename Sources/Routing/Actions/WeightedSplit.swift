@@ -6,7 +6,7 @@ package struct WeightedSplit: Sendable {
     private let shares: [Route.WeightedTarget]
     /// The cumulative weight at each share.
     private let cumulativeWeights: [UInt64]
-    /// The request attribute hashed to choose a pool; ``HashSource/none`` chooses at random.
+    /// The request attribute hashed to choose a pool; ``HashKeySource/none`` chooses at random.
     package let key: HashKeySource
 
     init(_ shares: [Route.WeightedTarget], key: Pool.HashKey?) {

@@ -1,6 +1,6 @@
 package import Base
 package import HTTPWire
-package import Sharing
+package import SharedTables
 package import Statistics
 
 /// The target of a ban: a network or a hashed key.

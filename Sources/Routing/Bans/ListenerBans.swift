@@ -1,7 +1,7 @@
 package import ApusConfiguration
 package import Base
 import HTTPWire
-import Sharing
+import SharedTables
 
 /// Enforces bans and blocklists for one listener.
 package final class ListenerBans: Sendable {

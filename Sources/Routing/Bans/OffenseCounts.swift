@@ -1,4 +1,4 @@
-import Sharing
+import SharedTables
 package import Statistics
 
 /// One client's offenses against one rule on one node, as reported to other members.
@@ -53,7 +53,9 @@ struct OffenseCounts {
     /// Adds offenses and returns the rule if its threshold is reached.
     ///
     /// `rule` is nil for offenses on other nodes. Offenses before `since`, the end of the last ban, are ignored.
-    mutating func add(_ offenses: OffenseReport, by rule: CompiledBanRule?, since: UInt64, now: UInt64) -> CompiledBanRule? {
+    mutating func add(_ offenses: OffenseReport, by rule: CompiledBanRule?, since: UInt64, now: UInt64)
+        -> CompiledBanRule?
+    {
         let key = Key(rule: offenses.rule, subject: offenses.subject)
         if self.records.count >= Self.limits.clients { self.evict(now: now) }
         var record = self.records.removeValue(forKey: key) ?? Record()

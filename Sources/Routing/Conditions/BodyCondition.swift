@@ -19,9 +19,9 @@ final class BodyCondition: Sendable {
     }
 
     private enum Source: Sendable {
-        /// A JSON pointer, by its index in ``RequestPlaces``.
+        /// A JSON pointer, by its index in ``RequestAttributeIndex``.
         case json(Int)
-        /// A form field, by its index in ``RequestPlaces``.
+        /// A form field, by its index in ``RequestAttributeIndex``.
         case form(Int)
         case whole
     }

@@ -12,7 +12,7 @@ struct QueryCondition: Sendable {
         case present(Bool)
     }
 
-    /// The indices in ``RequestPlaces`` of the parameter name's spellings.
+    /// The indices in ``RequestAttributeIndex`` of the parameter name's spellings.
     private let attributeIndices: [Int]
     private let matcher: ValueMatcher
 
@@ -26,7 +26,10 @@ struct QueryCondition: Sendable {
             case .exact(let text): .exact(Self.spellings(text))
             case .prefix(let text): .prefix(Self.spellings(text))
             case .regex(let pattern):
-                .regex(try RegularExpression(pattern), matchesRawValue: pattern.contains("%") || pattern.contains("\\+"))
+                .regex(
+                    try RegularExpression(pattern),
+                    matchesRawValue: pattern.contains("%") || pattern.contains("\\+")
+                )
             case .present(let wanted): .present(wanted)
             }
     }

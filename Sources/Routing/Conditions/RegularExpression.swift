@@ -15,7 +15,7 @@ package final class RegularExpression: @unchecked Sendable {
     package static var abortedMatchCount: Int { aborted.load(ordering: .relaxed) }
 
     private let isUnanchored: Bool
-    /// See ``LiteralBeginning``.
+    /// See ``RegexLiteralPrefix``.
     private let literalPrefix: [UInt8]
     // Both are only read after `init`, which PCRE2 allows from any thread.
     private let code: OpaquePointer
@@ -109,7 +109,13 @@ package final class RegularExpression: @unchecked Sendable {
         defer { pcre2_match_data_free_8(data) }
         guard let context = pcre2_match_context_copy_8(self.context) else { return nil }
         defer { pcre2_match_context_free_8(context) }
-        var search = WindowedRegexSearch(code: self.code, context: context, data: data, subject: subject, budget: budget)
+        var search = WindowedRegexSearch(
+            code: self.code,
+            context: context,
+            data: data,
+            subject: subject,
+            budget: budget
+        )
         let isFound = search.run()
         return search.wasAborted && !isFound ? nil : isFound
     }

@@ -97,7 +97,9 @@ struct MapIndex: Sendable {
         guard budget.allows(steps: 1 + key.count / 16) else { return .overBudget }
         switch self.storage {
         case .exact(let table):
-            return self.lookupResult(self.ignoresCase ? key.withLowercase { table.value(of: $0) } : table.value(of: key))
+            return self.lookupResult(
+                self.ignoresCase ? key.withLowercase { table.value(of: $0) } : table.value(of: key)
+            )
         case .hosts(let exact, let wildcards):
             return self.lookupResult(key.withLowercase { Self.host($0, exact, wildcards) })
         case .networks(let networks):
@@ -123,7 +125,9 @@ struct MapIndex: Sendable {
         value.map { .value(self.values[$0], groups: []) } ?? .none
     }
 
-    private static func host(_ name: UnsafeRawBufferPointer, _ exact: ByteStringTable, _ wildcards: ByteStringTable) -> Int? {
+    private static func host(_ name: UnsafeRawBufferPointer, _ exact: ByteStringTable, _ wildcards: ByteStringTable)
+        -> Int?
+    {
         let dot = UInt8(ascii: ".")
         // Strip the trailing dot of a fully qualified name.
         let name = name.last == dot ? UnsafeRawBufferPointer(rebasing: name.dropLast()) : name

@@ -17,7 +17,7 @@ package final class MapTable: Sendable {
 
     /// Builds the table, blocking if it reads a file.
     ///
-    /// - Throws: ``MapFault`` for invalid entries.
+    /// - Throws: ``MapError`` for invalid entries.
     package init(_ table: ValueMap.Table, ignoresCase: Bool) throws(MapError) {
         self.kind = table.kind
         self.ignoresCase = ignoresCase
@@ -54,7 +54,7 @@ package final class MapTable: Sendable {
 
     /// Validates a map file and returns its problems, if any.
     ///
-    /// The parsed file stays in ``CheckedMaps`` for building the table.
+    /// The parsed file stays in ``ValidatedMapCache`` for building the table.
     package static func problems(of path: String, _ kind: ValueMap.Kind, ignoresCase: Bool) -> [FileProblem] {
         let file = MapFile(path: path, kind: kind, ignoresCase: ignoresCase)
         do throws(MapError) {

@@ -10,7 +10,7 @@ final class CompiledRoute: @unchecked Sendable {
     struct ValueCondition: Sendable {
         enum Source: Sendable {
             case header(RequestHeaderLookup)
-            /// A cookie, by its index in ``RequestPlaces``.
+            /// A cookie, by its index in ``RequestAttributeIndex``.
             case cookie(Int)
             case map(CompiledTemplate)
         }
@@ -59,7 +59,9 @@ final class CompiledRoute: @unchecked Sendable {
     @Boxed private(set) var body: BodyCondition?
 
     /// Compiles a route and registers the request attributes that it reads.
-    init(_ route: Route, at location: RouteLocation, target: RouteTarget, attributes: inout RequestAttributeRegistry) throws {
+    init(_ route: Route, at location: RouteLocation, target: RouteTarget, attributes: inout RequestAttributeRegistry)
+        throws
+    {
         self.target = target
         self.location = location
         self.skippedWhenSecureIs = route.schemeOnlyRedirect.map { $0 == "https" }
@@ -80,7 +82,8 @@ final class CompiledRoute: @unchecked Sendable {
                 try CompiledTemplate("${map:\(condition.name)}", for: .text)
                     .map { try Self.condition(.map($0), condition.value) }
             }
-        self.pool = if case .named(let text, let pools) = route.target { DynamicPoolSelector(text, pools: pools) } else { nil }
+        self.pool =
+            if case .named(let text, let pools) = route.target { DynamicPoolSelector(text, pools: pools) } else { nil }
         self.identityHeaderNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
         self.query = try route.match.query.map { try QueryCondition($0, &attributes) }
     }
@@ -156,7 +159,8 @@ extension CompiledRoute.ValueCondition {
             }
             return isMatch || (!isPresent && self.matches(nil, request))
         case .cookie(let location):
-            return request.chargeBudget(comparisons: 1) && self.matches(request.attributeCache.cookie(location, of: request), request)
+            return request.chargeBudget(comparisons: 1)
+                && self.matches(request.attributeCache.cookie(location, of: request), request)
         case .map(let template):
             var text: [UInt8] = []
             template.write(TemplateValues(request: request.view), to: &text)

@@ -38,7 +38,8 @@ struct RouteIndex: Sendable {
 
     /// The first matching route of a host pattern or any wider one.
     func find(_ request: RouteMatchContext, under pattern: Int) -> RouteMatchResult {
-        withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.listMax[pattern]) { memory in
+        withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.listMax[pattern]) {
+            memory in
             var walk = RouteIndexLists.MergeIterator(in: memory)
             self.addLists(for: request.path, under: pattern, to: &walk)
             while let index = walk.next(of: self.lists) {
@@ -53,7 +54,11 @@ struct RouteIndex: Sendable {
     /// Adds every candidate list for a path.
     ///
     /// Each prefix is hashed once for all patterns.
-    private func addLists(for path: UnsafeRawBufferPointer, under pattern: Int, to walk: inout RouteIndexLists.MergeIterator) {
+    private func addLists(
+        for path: UnsafeRawBufferPointer,
+        under pattern: Int,
+        to walk: inout RouteIndexLists.MergeIterator
+    ) {
         var (hasExact, depthMax) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in
             walk.add(self.tables[pattern].unindexedList, of: self.lists)

@@ -104,10 +104,14 @@ package final class Router: Sendable {
         of request: RequestView,
         _ find: (UnsafeRawBufferPointer) -> RouteMatchResult
     ) -> RouteMatchResult {
-        guard self.dependsOnPath, !RequestPath.isNormalized(path), self.dependsOnPath(of: request) else { return find(path) }
+        guard self.dependsOnPath, !RequestPath.isNormalized(path), self.dependsOnPath(of: request) else {
+            return find(path)
+        }
         if DotSegments.occur(in: path) { return RouteMatchResult(target: .hasDotSegments) }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { normalized in
-            guard let length = RequestPath.write(path, into: normalized) else { return RouteMatchResult(target: .ambiguous) }
+            guard let length = RequestPath.write(path, into: normalized) else {
+                return RouteMatchResult(target: .ambiguous)
+            }
             return find(UnsafeRawBufferPointer(rebasing: normalized[..<length]))
         }
     }

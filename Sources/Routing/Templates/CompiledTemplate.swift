@@ -36,7 +36,9 @@ package struct CompiledTemplate: Sendable {
     }
 
     /// Appends the expanded template to `output`.
-    func write(_ values: TemplateValues, to output: inout [UInt8]) { self.write(values, for: self.context, to: &output) }
+    func write(_ values: TemplateValues, to output: inout [UInt8]) {
+        self.write(values, for: self.context, to: &output)
+    }
 
     /// Appends the expanded template, escaped for a different context.
     func write(_ values: TemplateValues, for context: EscapingContext, to output: inout [UInt8]) {

@@ -105,7 +105,9 @@ package final class RouteTemplates: Sendable {
         case .redirect(var redirect):
             (redirect.host, redirect.path) = (host, path)
             if query != nil { redirect.stripsQuery = false }
-            expansion.response = RedirectResponse(redirect, match: self.route.match, query: query).response(values.request)
+            expansion.response = RedirectResponse(redirect, match: self.route.match, query: query).response(
+                values.request
+            )
             return expansion.response != nil
         case .respond(var fixed):
             // The fixed response is the fallback for missing files.

@@ -107,7 +107,9 @@ struct BackendsCommand: ParsableCommand {
             if json {
                 Console.write(String(decoding: try admin.withClient { try $0.get("/v1/additions") }, as: UTF8.self))
             } else {
-                for line in ReportFormatter.additions(try admin.withClient { try $0.additions() }) { Console.print(line) }
+                for line in ReportFormatter.additions(try admin.withClient { try $0.additions() }) {
+                    Console.print(line)
+                }
             }
         }
     }

@@ -56,7 +56,9 @@ struct UnbanCommand: ParsableCommand {
         for client in clients {
             let report = try admin.withClient { try $0.send(BanRequest(client: client, duration: nil)) }
             let others = report.bans.map(\.client) + report.lists.map(\.name)
-            Console.print(TextSanitizer.sanitize("\(client): unbanned" + others.map { "; \($0) still applies" }.joined()))
+            Console.print(
+                TextSanitizer.sanitize("\(client): unbanned" + others.map { "; \($0) still applies" }.joined())
+            )
             report.warnIfNotPersisted()
         }
     }
@@ -82,7 +84,9 @@ struct BansCommand: ParsableCommand {
 
     func run() throws {
         let path = AdminClient.bansPath(client: client, most: most)
-        guard !json else { return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self)) }
+        guard !json else {
+            return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self))
+        }
         let report = try admin.withClient { try $0.read(BansDocument.self, at: path) }
         for line in ReportFormatter.bans(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
     }
@@ -90,6 +94,8 @@ struct BansCommand: ParsableCommand {
 
 extension BansDocument {
     fileprivate func warnIfNotPersisted() {
-        if let persistenceError { Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.sanitize(persistenceError))") }
+        if let persistenceError {
+            Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.sanitize(persistenceError))")
+        }
     }
 }

@@ -27,7 +27,9 @@ struct CertificatesCommand: ParsableCommand {
             if json {
                 Console.write(String(decoding: try admin.withClient { try $0.get("/v1/certificates") }, as: UTF8.self))
             } else {
-                for line in ReportFormatter.certificates(try admin.withClient { try $0.certificates() }) { Console.print(line) }
+                for line in ReportFormatter.certificates(try admin.withClient { try $0.certificates() }) {
+                    Console.print(line)
+                }
             }
         }
     }

@@ -33,9 +33,13 @@ enum IngressImport {
         }
         let findings = review.findings { Node.validateRegularExpression($0) }
         for finding in findings {
-            Console.print(TextSanitizer.sanitize("\(finding.name): \(finding.diagnostics.isEmpty ? "compatible" : "differs")"))
+            Console.print(
+                TextSanitizer.sanitize("\(finding.name): \(finding.diagnostics.isEmpty ? "compatible" : "differs")")
+            )
             for failure in finding.diagnostics {
-                Console.print(TextSanitizer.sanitize("  \(failure.isWarning ? "warning" : "error"): \(failure.userMessage)"))
+                Console.print(
+                    TextSanitizer.sanitize("  \(failure.isWarning ? "warning" : "error"): \(failure.userMessage)")
+                )
             }
         }
         let refused = findings.count { $0.diagnostics.contains { !$0.isWarning } }

@@ -1,5 +1,5 @@
-import Access
 import ArgumentParser
+import Auth
 import Base
 import Glibc
 import Terminal
@@ -81,7 +81,9 @@ enum PasswordPrompt {
     static func read() throws(PasswdFailure) -> [UInt8] {
         guard isatty(STDIN_FILENO) == 1 else { return try checked(readLine(strippingNewline: true)) }
         let first = try prompt("New password: ")
-        guard try prompt("Retype password: ") == first else { throw PasswdFailure("passwords differ; nothing was changed") }
+        guard try prompt("Retype password: ") == first else {
+            throw PasswdFailure("passwords differ; nothing was changed")
+        }
         return first
     }
 

@@ -26,7 +26,9 @@ struct ReloadCommand: ParsableCommand {
             throw ValidationError("--instance must be 1 to 1000, got \(instance)")
         }
         if let pid, pid < 2 { throw ValidationError("--pid must be a process ID, got \(pid)") }
-        if admin.given != nil, instance != nil { throw ValidationError("--admin and --instance are mutually exclusive") }
+        if admin.given != nil, instance != nil {
+            throw ValidationError("--admin and --instance are mutually exclusive")
+        }
     }
 
     func run() throws {

@@ -93,7 +93,9 @@ struct RolloutCommand: ParsableCommand {
                 return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self))
             }
             let report = try admin.withClient { try $0.read(RolloutsDocument.self, at: path) }
-            for line in ReportFormatter.rollouts(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
+            for line in ReportFormatter.rollouts(report, now: Double(WallClock.milliseconds) / 1_000) {
+                Console.print(line)
+            }
         }
     }
 
@@ -116,19 +118,25 @@ struct RolloutCommand: ParsableCommand {
             let files = try admin.withClient(timeout: timeout) { try $0.bundle(number) }.files
             guard let shown = files.first(where: { file == nil || $0.path == file }) else {
                 Console.printError(
-                    TextSanitizer.sanitize("apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))")
+                    TextSanitizer.sanitize(
+                        "apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))"
+                    )
                 )
                 throw ExitStatus.failed
             }
             let text = String(decoding: shown.bytes, as: UTF8.self)
             Console.write(
                 Console.isTerminal
-                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map { TextSanitizer.sanitize(String($0)) }
-                        .joined(separator: "\n") : text
+                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map {
+                        TextSanitizer.sanitize(String($0))
+                    }
+                    .joined(separator: "\n") : text
             )
             if file == nil, files.count > 1 {
                 Console.printError(
-                    TextSanitizer.sanitize("apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))")
+                    TextSanitizer.sanitize(
+                        "apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))"
+                    )
                 )
             }
         }

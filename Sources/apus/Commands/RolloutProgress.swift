@@ -29,7 +29,9 @@ struct RolloutProgress {
         while true {
             guard let rollout = report.rollouts.first(where: { $0.id == first.id }) else { return "superseded" }
             let begun = rollout.steps.count { $0.began != nil }
-            if printedSteps < 0, rollout.state == "running" { printLine("rollout \(rollout.number): validating on all nodes") }
+            if printedSteps < 0, rollout.state == "running" {
+                printLine("rollout \(rollout.number): validating on all nodes")
+            }
             for step in stride(from: max(printedSteps, 0), to: begun, by: 1) {
                 printLine(
                     "rollout \(rollout.number): step \(step + 1) of \(rollout.steps.count): \(rollout.steps[step].hosts.joined(separator: ", "))"
@@ -44,7 +46,9 @@ struct RolloutProgress {
             }
             if rollout.state != "running" {
                 ended = ended ?? .now
-                let behind = report.members.filter { $0.participation == .participating && $0.revision != report.settled }
+                let behind = report.members.filter {
+                    $0.participation == .participating && $0.revision != report.settled
+                }
                 if behind.isEmpty || .now - (ended ?? .now) > Self.timeouts.end {
                     return printResult(of: rollout, begun: begun, behind: behind)
                 }

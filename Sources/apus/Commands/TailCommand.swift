@@ -53,7 +53,8 @@ struct TailCommand: ParsableCommand {
         while true {
             let sample = try admin.withClient { try $0.read(RequestSample.self, at: requestPath) }
             for request in sample.requests {
-                let line = json ? String(ReportFormatter.json(of: request).dropLast()) : ReportFormatter.line(of: request)
+                let line =
+                    json ? String(ReportFormatter.json(of: request).dropLast()) : ReportFormatter.line(of: request)
                 guard Console.printChecked(line) else { return }
             }
             if sample.matched > sample.requests.count {

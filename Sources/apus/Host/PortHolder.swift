@@ -29,7 +29,8 @@ struct PortHolder {
             .map { $0.split(separator: "=", maxSplits: 1).last.map(String.init) ?? "" }
         let files = words.map { $0.hasPrefix("/") ? $0 : "\(directory)/\($0)" }.filter(Self.isFile)
         let wanted = host.identity(of: file)
-        return files.isEmpty ? file == ConfigurationFile.defaultPath : files.contains { host.identity(of: $0) == wanted }
+        return files.isEmpty
+            ? file == ConfigurationFile.defaultPath : files.contains { host.identity(of: $0) == wanted }
     }
 
     private static func isFile(_ path: String) -> Bool {

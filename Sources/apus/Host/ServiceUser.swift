@@ -14,7 +14,9 @@ struct ServiceUser {
     init?(in directories: [String] = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]) {
         guard access("/run/systemd/system", F_OK) == 0 else { return nil }
         let host = HostEnvironment()
-        let units = directories.filter { access("\($0)/\(Self.unit)", R_OK) == 0 }.suffix(1).map { "\($0)/\(Self.unit)" }
+        let units = directories.filter { access("\($0)/\(Self.unit)", R_OK) == 0 }.suffix(1).map {
+            "\($0)/\(Self.unit)"
+        }
         let dropIns = directories.flatMap { host.paths(matching: "\($0)/\(Self.unit).d/*.conf") }
         let lines = (units + dropIns).compactMap { try? host.bytes(of: $0) }.flatMap { bytes in
             String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)

@@ -13,7 +13,9 @@ import Testing
 
     private func outcome(of pieces: [String], expecting text: String? = nil, closing: Bool = true) throws -> [Int?] {
         let outcome = Outcome()
-        let response = text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) } ?? .response(HealthCheckResponseReader())
+        let response =
+            text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) }
+            ?? .response(HealthCheckResponseReader())
         let handler = HealthCheckHandler(expecting: response) { status, _ in
             outcome.ends.append(status)
         }
@@ -107,7 +109,8 @@ import Testing
     @Test func tls_errors_are_reported() throws {
         for (error, words) in [
             (NIOSSLExtraError.failedToValidateHostname, "TLS: backend certificate does not match"),
-            (NIOSSLError.uncleanShutdown, nil), (NIOSSLError.handshakeFailed(.sslError([])), "TLS: not supported by the backend"),
+            (NIOSSLError.uncleanShutdown, nil),
+            (NIOSSLError.handshakeFailed(.sslError([])), "TLS: not supported by the backend"),
             (ChannelError.ioOnClosedChannel, nil),
         ] as [(any Error, String?)] {
             var told: [String?] = []

@@ -53,7 +53,9 @@ import Testing
 
     @Test(
         "an ejection for connection failures ends with a passed check",
-        arguments: [LocalResponseReason.connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete]
+        arguments: [
+            LocalResponseReason.connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete,
+        ]
     )
     func returnsWithCheck(reason: LocalResponseReason) throws {
         let supervisor = try self.supervisor()

@@ -17,10 +17,20 @@ import Testing
         return try #require(KeyRing(keys))
     }
 
-    private static func own(_ ttl: Duration? = .seconds(3_600), _ change: (inout StickySettings.Cookie) -> Void = { _ in })
+    private static func own(
+        _ ttl: Duration? = .seconds(3_600),
+        _ change: (inout StickySettings.Cookie) -> Void = { _ in }
+    )
         -> StickySettings
     {
-        var cookie = StickySettings.Cookie(name: "apus", ttl: ttl, secure: .auto, sameSite: .lax, path: "/", domain: nil)
+        var cookie = StickySettings.Cookie(
+            name: "apus",
+            ttl: ttl,
+            secure: .auto,
+            sameSite: .lax,
+            path: "/",
+            domain: nil
+        )
         change(&cookie)
         return StickySettings(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(1))
     }

@@ -47,8 +47,7 @@ import Testing
         #expect(cluster.orders["a.test"] == 5)
     }
 
-    @Test(arguments: ["wrong", "right"]) func a_restart_with_changed_settings_ends_the_backoff(settings: String)
-    {
+    @Test(arguments: ["wrong", "right"]) func a_restart_with_changed_settings_ends_the_backoff(settings: String) {
         var cluster = failing(count: 1)
         cluster.kill(0)
         cluster.start(0, names: names, settings: settings)
@@ -85,7 +84,9 @@ import Testing
             #"{"name":"","chain":"","key":"","notBefore":0,"notAfter":86400,"issuer":"","identifier":"","account":""}"#
         let certificate = try #require(IssuedCertificate(record: Array(text.utf8)))
         func pauses(_ time: Int?) -> [Int] {
-            (1...7).map { CertificateStateMachine.retryDelay(after: $0, with: time.map { _ in certificate }, at: time ?? 0) }
+            (1...7).map {
+                CertificateStateMachine.retryDelay(after: $0, with: time.map { _ in certificate }, at: time ?? 0)
+            }
         }
         #expect(pauses(nil) == [60, 240, 960, 3_840, 15_360, 43_200, 43_200])
         #expect(pauses(86_400 - 16_000) == [60, 240, 960, 2_000, 2_000, 2_000, 2_000])

@@ -28,7 +28,9 @@ import Testing
     }
 
     /// A name's first-ranked member may be busy for longer than the next one waits, so both may claim it.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>) func names_beyond_the_concurrency_limit_are_ordered_once(seed: UInt64) {
+    @Test(arguments: 1...10 as ClosedRange<UInt64>) func names_beyond_the_concurrency_limit_are_ordered_once(
+        seed: UInt64
+    ) {
         let names = (1...200).map { "n\($0).test" }
         var cluster = started(seed, names: names)
         cluster.run(.seconds(200))
@@ -283,7 +285,10 @@ import Testing
 
     @Test func a_file_round_trips_and_keeps_unknown_lines() throws {
         let later = Array("something that only a later release writes".utf8)
-        let text = CertificateFileContents(records: [record("a", 1), record("b", 7, "line\nline")], unknownLines: [later])
+        let text = CertificateFileContents(
+            records: [record("a", 1), record("b", 7, "line\nline")],
+            unknownLines: [later]
+        )
         let read = try CertificateFileContents(text.bytes)
         #expect(read == text)
         for index in text.bytes.indices {

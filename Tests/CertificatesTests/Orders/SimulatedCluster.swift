@@ -241,7 +241,10 @@ struct SimulatedCluster {
             if usesDNS, !validating.isDisjoint(with: job.challengeDomains) { collisions.append(job.name) }
             validating.formUnion(job.challengeDomains)
             let order = "order \(orders[job.name] ?? 0) for \(job.name)"
-            deliver(node, .progress(job, .init(key: "key", order: order, keyAuthorizations: ["token \(job.name)": "answer"])))
+            deliver(
+                node,
+                .progress(job, .init(key: "key", order: order, keyAuthorizations: ["token \(job.name)": "answer"]))
+            )
         default:
             validating.subtract(job.challengeDomains)
             if stuck.contains(job.name) {

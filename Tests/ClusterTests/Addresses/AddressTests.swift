@@ -11,7 +11,9 @@ struct AddressTests {
         try #require(PeerAddress(try SocketAddress(ipAddress: ip, port: port)))
     }
 
-    private func own(_ bound: String, advertise: String? = nil, seeds: [PeerAddress] = []) throws -> LocalGossipAddresses? {
+    private func own(_ bound: String, advertise: String? = nil, seeds: [PeerAddress] = []) throws
+        -> LocalGossipAddresses?
+    {
         LocalGossipAddresses(
             bound: try SocketAddress(ipAddress: bound, port: 7_946),
             advertise: try advertise.map { try SocketAddress(ipAddress: $0, port: 0) },
@@ -50,7 +52,9 @@ struct AddressTests {
     @Test("a remote seed takes precedence over a local one in any order")
     func selectionReason() throws {
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
-        let own = LocalGossipAddresses.hostAddresses().compactMap { $0.count == 4 ? PeerAddress(bytes: $0, port: 7_946) : nil }
+        let own = LocalGossipAddresses.hostAddresses().compactMap {
+            $0.count == 4 ? PeerAddress(bytes: $0, port: 7_946) : nil
+        }
         for other in own where !other.isLoopback {
             // A local address is its own source address. Here it stands in for a remote seed.
             let found = LocalGossipAddresses(bound: bound, advertise: nil, seeds: own, isOnThisHost: { $0 != other })

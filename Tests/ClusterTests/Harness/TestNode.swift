@@ -99,7 +99,9 @@ final class TestNode: Sendable {
         let healthReports = self.healthReports
         hooks.onView = { view in observed.change { $0.views.append(view) } }
         hooks.onLoad = { member, report, _ in observed.change { $0.loads[member, default: []].append(report) } }
-        hooks.onHealthReports = { member, healthReports in observed.change { $0.healthReports[member, default: []] += healthReports } }
+        hooks.onHealthReports = { member, healthReports in
+            observed.change { $0.healthReports[member, default: []] += healthReports }
+        }
         hooks.onMemberGone = { member in observed.change { $0.gone.append(member) } }
         hooks.onJoined = {
             observed.change { observed in
@@ -170,12 +172,15 @@ final class TestNode: Sendable {
     /// Waits until exactly these backend additions and removals are active.
     func untilListed(_ changes: [BackendOverride.Subject: UInt32]) async throws {
         try await self.observed.until { observed in
-            observed.additions.count == changes.count && observed.additions.allSatisfy { changes[$0.subject] == $0.value }
+            observed.additions.count == changes.count
+                && observed.additions.allSatisfy { changes[$0.subject] == $0.value }
         }
     }
 
     /// Waits until this many packets or transfers were dropped for a reason.
-    func untilDropped(_ transport: TrafficCount.Transport, _ reason: PacketDropReason, atLeast count: UInt64) async throws {
+    func untilDropped(_ transport: TrafficCount.Transport, _ reason: PacketDropReason, atLeast count: UInt64)
+        async throws
+    {
         while true {
             let dropped = await self.service.report().traffic.first {
                 $0.transport == transport && $0.outcome == reason.name

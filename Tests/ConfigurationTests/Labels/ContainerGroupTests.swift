@@ -42,7 +42,11 @@ import Testing
         let rule = ["traefik.http.routers.shop.rule": "Host(`shop.test`)"]
         let other = ["traefik.http.routers.shop.rule": "Host(`other.test`)"]
         #expect(
-            try backends(standalone("blue", rule), standalone("green", rule, created: 2), standalone("other", other, created: 3)) == [
+            try backends(
+                standalone("blue", rule),
+                standalone("green", rule, created: 2),
+                standalone("other", other, created: 3)
+            ) == [
                 "container blue: 172.19.0.1:80 172.19.0.2:80", "container other: 172.19.0.3:80",
             ]
         )

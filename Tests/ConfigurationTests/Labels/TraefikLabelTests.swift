@@ -298,7 +298,10 @@ import Testing
         // The route is blocked while the auth service is missing.
         let alone = try LabelResult(.web(labels))
         #expect(alone.fragment.hasSuffix("routes: [{match: {host: a.test}, respond: {status: 503}}]}}}"))
-        #expect(alone.diagnostics.count == 1 && alone.diagnostics[0].contains("error: traefik.http.routers.shop.middlewares: "))
+        #expect(
+            alone.diagnostics.count == 1
+                && alone.diagnostics[0].contains("error: traefik.http.routers.shop.middlewares: ")
+        )
     }
 
     @Test func aContainersOwnMiddlewareComesBeforeAnothersOfThatName() throws {

@@ -66,7 +66,9 @@ import Testing
     func anApusLabelDoesNotRemoveTraefiksPassword(labels: [String: String]) throws {
         let sample = try sample(traefik: Self.password, apus: labels)
         #expect(sample.fragment.hasSuffix(Self.closed), "\(sample.fragment)")
-        #expect(sample.diagnostics.count == 1 && sample.diagnostics[0].contains("replaces the container's Traefik labels"))
+        #expect(
+            sample.diagnostics.count == 1 && sample.diagnostics[0].contains("replaces the container's Traefik labels")
+        )
     }
 
     @Test func aCompleteApusRouteReplacesTraefiksRouter() throws {

@@ -58,7 +58,9 @@ import Testing
     }
 
     @Test func fallsBackToSystemResolver() async throws {
-        let site = try ResolverFixture([Self.server()]) { $0 == "printer.local" ? addresses("10.0.0.3", "fe80::3%eth0") : [] }
+        let site = try ResolverFixture([Self.server()]) {
+            $0 == "printer.local" ? addresses("10.0.0.3", "fe80::3%eth0") : []
+        }
         let found = await site.addresses(of: "printer.local")
         #expect(found == .found(addresses("fe80::3%eth0", "10.0.0.3"), lifetime: .seconds(5)))
         _ = await site.addresses(of: "known.test")

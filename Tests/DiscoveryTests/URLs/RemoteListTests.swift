@@ -163,9 +163,16 @@ struct RemoteListTests {
     func pool() async throws {
         let server = Server()
         let discovery = Self.discovery(server)
-        let told = AgedList(values: [BackendListEntry(name: "b:1", address: .ip("10.0.0.2", port: 1))], age: .seconds(9))
+        let told = AgedList(
+            values: [BackendListEntry(name: "b:1", address: .ip("10.0.0.2", port: 1))],
+            age: .seconds(9)
+        )
         discovery.apply(
-            PeerListQueries(addresses: { _ in nil }, services: { _ in nil }, backends: { $0 == Self.place ? told : nil })
+            PeerListQueries(
+                addresses: { _ in nil },
+                services: { _ in nil },
+                backends: { $0 == Self.place ? told : nil }
+            )
         )
         func backends(_ keys: String) async throws -> [String] {
             await discovery.apply(try Self.configuration(keys)).pools[0].backends.map(\.name)

@@ -87,7 +87,10 @@ import Testing
                 #expect(view?.members.filter(\.isTCPOnly).count == 1)
             }
             #expect(network.isConverged)
-            network.deliver(.setOverride(.init(pool: "p", backend: "b", property: .drain), value: 1, expiry: nil), to: 0)
+            network.deliver(
+                .setOverride(.init(pool: "p", backend: "b", property: .drain), value: 1, expiry: nil),
+                to: 0
+            )
             network.run(for: .seconds(20))
             #expect(network.nodes[3].view?.overrides.count == 1)
             for node in network.nodes {

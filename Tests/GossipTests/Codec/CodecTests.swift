@@ -24,7 +24,12 @@ import Testing
         var record = record
         let long = String(repeating: "n", count: 255)
         record.identity.name = long
-        record.metadata = MemberMetadata(host: long, instance: .max, zone: long, version: String(repeating: "v", count: 64))
+        record.metadata = MemberMetadata(
+            host: long,
+            instance: .max,
+            zone: long,
+            version: String(repeating: "v", count: 64)
+        )
         record.incarnation = PayloadFormat.accusedIncarnationMax
         let ping = Ping(sequence: .max, target: Ping.Target(nameHash: .max, epoch: .max))
         var writer = PayloadWriter(limit: GossipSettings().payloadMax)
@@ -92,7 +97,11 @@ import Testing
         let part = LoadMessage(sequence: 77, wantsRelay: true, report: report, healthReports: [healthReport])
         #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
         let owner = MemberIdentity(name: "x", epoch: 1)
-        #expect(DecodedGossipMessage.all(.payload { _ = $0.healthReports([healthReport], of: owner) }) == [.healthReports(owner, [healthReport])])
+        #expect(
+            DecodedGossipMessage.all(.payload { _ = $0.healthReports([healthReport], of: owner) }) == [
+                .healthReports(owner, [healthReport])
+            ]
+        )
     }
 
     @Test func a_message_that_does_not_fit_is_left_out_whole() {
@@ -181,7 +190,9 @@ import Testing
                 )
             )
         }
-        #expect(DecodedGossipMessage.all(long).first?.backendOverride?.subject.pool == String(repeating: "é", count: 127))
+        #expect(
+            DecodedGossipMessage.all(long).first?.backendOverride?.subject.pool == String(repeating: "é", count: 127)
+        )
         var broken = [UInt8].payload { $0.member(record) }
         let name = broken.firstIndex(of: UInt8(ascii: "l")) ?? 0
         broken[name] = 0xFF

@@ -49,7 +49,9 @@ import Testing
 
     @Test func responses_go_to_the_source_address() {
         var harness = GossipHarness.running(1)
-        let effects = harness.deliver(1, from: Self.victim) { $0.ping(Ping(sequence: 6, target: GossipHarness.ownTarget)) }
+        let effects = harness.deliver(1, from: Self.victim) {
+            $0.ping(Ping(sequence: 6, target: GossipHarness.ownTarget))
+        }
         #expect(effects.sent(to: Self.victim) == [.ack(6)])
     }
 

@@ -37,7 +37,9 @@ import Testing
         #expect(harness.recorded.notes.count <= 4)
         #expect(harness.recorded.notes.first == .malformed(sender: GossipHarness.identity(1)))
         // Other events are still logged.
-        #expect(harness.deliver(1) { $0.member(GossipHarness.record(7)) }.notes == [.memberUp(GossipHarness.identity(7))])
+        #expect(
+            harness.deliver(1) { $0.member(GossipHarness.record(7)) }.notes == [.memberUp(GossipHarness.identity(7))]
+        )
     }
 
     @Test func indirect_probes_and_relays_are_bounded() {

@@ -5,7 +5,9 @@ import Testing
 @Suite("Connection counts of clients near a limit")
 struct ClientCountTests {
     private func counts(_ total: Int, count: UInt32 = 9) -> [LoadReport.ClientCount] {
-        (0..<total).map { .init(key: ClientCountKey(rawValue: UInt64($0)), count: count, wantsCounts: $0.isMultiple(of: 2)) }
+        (0..<total).map {
+            .init(key: ClientCountKey(rawValue: UInt64($0)), count: count, wantsCounts: $0.isMultiple(of: 2))
+        }
     }
 
     private func report(_ counts: [LoadReport.ClientCount], uses: Int = 0, backends: Int = 1) -> LoadReport {
@@ -23,7 +25,11 @@ struct ClientCountTests {
             HealthReport(key: .init(rawValue: UInt64($0)), isUp: true, streak: 2, ageMilliseconds: 40)
         }
         let most = [LoadReport.ClientCount(key: ClientCountKey(rawValue: .max), count: .max, wantsCounts: true)]
-        let part = LoadMessage(sequence: 3, report: self.report(self.counts(5) + most, uses: uses), healthReports: healthReports)
+        let part = LoadMessage(
+            sequence: 3,
+            report: self.report(self.counts(5) + most, uses: uses),
+            healthReports: healthReports
+        )
         #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
     }
 

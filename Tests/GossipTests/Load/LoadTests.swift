@@ -123,7 +123,9 @@ import Testing
         // Another part of the same tick.
         #expect(harness.deliver(1) { $0.load(LoadMessage(sequence: 5, report: report([1]))) }.loads.count == 1)
         // Sequence numbers are per sender and reset on restart.
-        #expect(harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }.loads.map(\.from) == [GossipHarness.identity(2)])
+        #expect(
+            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }.loads.map(\.from) == [GossipHarness.identity(2)]
+        )
         let restarted = harness.deliver(1, epoch: 9) { writer in
             writer.member(GossipHarness.record(1, .alive, 0, epoch: 9))
             writer.load(LoadMessage(sequence: 1, report: report([2])))
@@ -157,7 +159,9 @@ import Testing
         var harness = GossipHarness.running(1)
         harness.step(
             .healthReports(
-                (0..<16_000).map { HealthReport(key: BackendKey(rawValue: $0), isUp: true, streak: 3, ageMilliseconds: 9) }
+                (0..<16_000).map {
+                    HealthReport(key: BackendKey(rawValue: $0), isUp: true, streak: 3, ageMilliseconds: 9)
+                }
             )
         )
         for tick in 1...5 {

@@ -45,7 +45,9 @@ import Testing
         let effects = harness.step(.load(LoadReport()))
         let handed = effects.messages.filter { if case .relayedLoad = $0 { true } else { false } }
         let neighbours = harness.machine.relayPlan.neighbours
-        let copies = handed.filter { if case .relayedLoad(GossipHarness.identity(2), part) = $0 { true } else { false } }
+        let copies = handed.filter {
+            if case .relayedLoad(GossipHarness.identity(2), part) = $0 { true } else { false }
+        }
         #expect(copies.count == neighbours.count)
         // All four in one packet for each neighbour.
         #expect(effects.destinations.count <= 9 + neighbours.count)
@@ -54,7 +56,11 @@ import Testing
         // Relayed load is not relayed again.
         harness.deliver(9) { $0.relayedLoad(origin: GossipHarness.identity(30), body: body(of: part)) }
         let third = harness.step(.load(LoadReport()))
-        #expect(!third.messages.contains { if case .relayedLoad(GossipHarness.identity(30), _) = $0 { true } else { false } })
+        #expect(
+            !third.messages.contains {
+                if case .relayedLoad(GossipHarness.identity(30), _) = $0 { true } else { false }
+            }
+        )
     }
 
     private func body(of part: LoadMessage) -> [UInt8] {

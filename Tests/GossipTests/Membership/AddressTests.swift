@@ -88,7 +88,8 @@ import Testing
         let six = try #require(Self.six)
         var harness = GossipHarness.running(0)
         harness.deliver(1) { $0.member(Self.record()) }
-        let ping = harness.advance(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?.ping
+        let ping = harness.advance(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?
+            .ping
         let sequence = try #require(ping).sequence
         harness.deliver(1, from: six) { $0.response(.ack, sequence: sequence) }
         #expect(loadAddressees(&harness) == [six])

@@ -42,7 +42,9 @@ import Testing
         let payload: [UInt8] = [
             PayloadFormat.version, MessageKind.certificateDigest.rawValue, 8, 1, 0, 0, 0, 0, 0, 0, 0,
         ]
-        let effects = harness.step(.packet(payload: payload, sender: GossipHarness.identity(1), source: GossipHarness.address(1)))
+        let effects = harness.step(
+            .packet(payload: payload, sender: GossipHarness.identity(1), source: GossipHarness.address(1))
+        )
         #expect(effects.contains(.certificateDigest(1, of: GossipHarness.identity(1))))
     }
 

@@ -14,7 +14,9 @@ import Testing
         return record
     }
 
-    private func names(_ harness: GossipHarness) -> [String]? { harness.recorded.views.last?.members.map(\.identity.name) }
+    private func names(_ harness: GossipHarness) -> [String]? {
+        harness.recorded.views.last?.members.map(\.identity.name)
+    }
 
     @Test func dead_member_gets_a_backdated_leave_in_the_same_epoch() {
         var harness = GossipHarness.running(3)

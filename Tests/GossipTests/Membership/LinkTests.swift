@@ -61,7 +61,10 @@ import Testing
         network.run(for: .seconds(90))
         let own = notes(network, of: 2)
         #expect(own.count == 1)
-        #expect(own == [.inboundTCPBlocked(to: network.nodes[0].identity)] || own == [.inboundTCPBlocked(to: network.nodes[1].identity)])
+        #expect(
+            own == [.inboundTCPBlocked(to: network.nodes[0].identity)]
+                || own == [.inboundTCPBlocked(to: network.nodes[1].identity)]
+        )
     }
 
     @Test func both_sides_log_a_partial_partition() {

@@ -4,7 +4,11 @@ import Testing
 
 @Suite struct ProbeTests {
     static func isSend(_ effect: GossipEffect) -> Bool {
-        if case .send(let payload, _) = effect { DecodedGossipMessage.all(payload).contains { $0.ping != nil } } else { false }
+        if case .send(let payload, _) = effect {
+            DecodedGossipMessage.all(payload).contains { $0.ping != nil }
+        } else {
+            false
+        }
     }
 
     /// Lets time pass until the machine pings `m<index>`.
@@ -66,7 +70,9 @@ import Testing
         #expect(ping.target == GossipHarness.target(1))
         harness.recorded = []
         harness.advance(.seconds(1)) { if case .exchange = $0 { true } else { false } }
-        let requests = harness.recorded.messages.compactMap { if case .pingRequest(let request) = $0 { request } else { nil } }
+        let requests = harness.recorded.messages.compactMap {
+            if case .pingRequest(let request) = $0 { request } else { nil }
+        }
         #expect(requests.count == 3)
         #expect(requests.allSatisfy { $0.target == GossipHarness.target(1) && $0.sequence == ping.sequence })
         #expect(harness.recorded.sent(to: 1).allSatisfy { $0.ping == nil })

@@ -57,10 +57,14 @@ import Testing
     @Test func an_accusation_is_passed_on_with_its_accuser_until_there_are_enough() {
         var harness = GossipHarness.running(9)
         harness.advance(.milliseconds(501))
-        for index in 2...9 { harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
+        for index in 2...9 {
+            harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
+        }
         harness.recorded = []
         harness.advance(.milliseconds(400))
-        let accusers = Set(harness.recorded.messages.compactMap(\.member).filter { $0.state == .suspect }.map(\.accuser))
+        let accusers = Set(
+            harness.recorded.messages.compactMap(\.member).filter { $0.state == .suspect }.map(\.accuser)
+        )
         #expect(accusers == Set((2...5).map { HashMixer.hash("m\($0)") }))
     }
 
@@ -74,7 +78,9 @@ import Testing
     @Test func suspect_that_is_seen_again_is_not_declared_dead() {
         var harness = GossipHarness.running(8)
         harness.advance(.milliseconds(501))
-        for index in 2...6 { harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
+        for index in 2...6 {
+            harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
+        }
         #expect(harness.state(1) == .suspect)
         for _ in 0..<30 {
             harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
@@ -126,7 +132,9 @@ import Testing
         #expect(own.incarnation == PayloadFormat.accusedIncarnationMax + 1)
         #expect(DecodedGossipMessage.all(.payload { $0.member(own) }) == [.member(own)])
         accusation.incarnation += 1
-        #expect(DecodedGossipMessage.all(.payload { $0.member(accusation) }) == [.unreadable(MessageKind.member.rawValue)])
+        #expect(
+            DecodedGossipMessage.all(.payload { $0.member(accusation) }) == [.unreadable(MessageKind.member.rawValue)]
+        )
     }
 
     @Test func the_dead_are_remembered_for_a_while_and_then_forgotten() {

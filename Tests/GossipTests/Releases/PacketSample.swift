@@ -59,15 +59,21 @@ struct PacketSample: Equatable {
         },
         sample("client-counts") {
             var part = LoadMessage(sequence: 2)
-            part.report.clientCounts = [LoadReport.ClientCount(key: ClientCountKey(rawValue: 5), count: 300, wantsCounts: true)]
+            part.report.clientCounts = [
+                LoadReport.ClientCount(key: ClientCountKey(rawValue: 5), count: 300, wantsCounts: true)
+            ]
             $0.load(part)
         },
         sample("path-request", .request) { $0.pathRequest(ConnectivityRequest(survey: 11, names: [12, 13])) },
         sample("path-response", .response) { $0.pathResponse(ConnectivityResponse(isFinished: true, entries: paths)) },
         sample("name-request", .request) {
-            for kind in PeerLookupResult.Question.Kind.allCases { $0.nameRequest(PeerLookupResult.Question(kind, of: "app.example")) }
+            for kind in PeerLookupResult.Question.Kind.allCases {
+                $0.nameRequest(PeerLookupResult.Question(kind, of: "app.example"))
+            }
         },
-        sample("name-response", .response) { $0.nameResponse(names, to: PeerLookupResult.Question(.services, of: "app.example")) },
+        sample("name-response", .response) {
+            $0.nameResponse(names, to: PeerLookupResult.Question(.services, of: "app.example"))
+        },
         opaque("certificate-digest", .packet, .certificateDigest),
         opaque("certificate-request", .request, .certificateRequest),
         opaque("certificate-response", .response, .certificateResponse),
@@ -102,19 +108,33 @@ struct PacketSample: Equatable {
             incarnation: 300,
             state: state,
             address: isAccused ? other ?? GossipTestNetwork.address(2) : GossipTestNetwork.address(3),
-            metadata: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: !isAccused),
+            metadata: MemberMetadata(
+                host: "h",
+                instance: 2,
+                zone: "z",
+                version: "1.0",
+                isReady: true,
+                isDraining: !isAccused
+            ),
             accuser: isAccused ? 0xDEAD_BEEF_0123_4567 : 0,
             ageSeconds: state == .dead ? 70_000 : 0
         )
     }
 
     private static let overrides = [
-        backendOverride(.weight, 256, expiry: 1_800_000_000_000), backendOverride(.weight, nil), backendOverride(.drain, 1),
+        backendOverride(.weight, 256, expiry: 1_800_000_000_000), backendOverride(.weight, nil),
+        backendOverride(.drain, 1),
     ]
 
-    private static func backendOverride(_ property: BackendOverride.Property, _ value: UInt32?, expiry: UInt64? = nil) -> BackendOverride {
+    private static func backendOverride(_ property: BackendOverride.Property, _ value: UInt32?, expiry: UInt64? = nil)
+        -> BackendOverride
+    {
         BackendOverride(
-            subject: BackendOverride.Subject(pool: "web", backend: value == nil ? "a/b%20c" : "[::1]:80", property: property),
+            subject: BackendOverride.Subject(
+                pool: "web",
+                backend: value == nil ? "a/b%20c" : "[::1]:80",
+                property: property
+            ),
             value: value,
             time: HybridTime(milliseconds: 1_700_000_000_000, counter: 3),
             origin: "lb-1",
@@ -130,7 +150,9 @@ struct PacketSample: Equatable {
     private static let names = PeerLookupResult(
         age: .milliseconds(1_500),
         addresses: [[192, 0, 2, 1], [UInt8](repeating: 1, count: 16)],
-        services: [PeerLookupResult.Service(target: "a.test", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])],
+        services: [
+            PeerLookupResult.Service(target: "a.test", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])
+        ],
         text: Array("10.0.0.2:80".utf8)
     )
 

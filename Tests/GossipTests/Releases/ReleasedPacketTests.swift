@@ -29,7 +29,11 @@ struct ReleasedPacketTests {
         #expect(try release.missing(in: "packets/digest.txt", from: lines) == [])
     }
 
-    @Test("recorded key files yield the same keys in the same order", arguments: Release.allCases, ["cluster", "sticky"])
+    @Test(
+        "recorded key files yield the same keys in the same order",
+        arguments: Release.allCases,
+        ["cluster", "sticky"]
+    )
     func keys(release: Release, name: String) throws {
         let known = try release.lines(of: "kept/keys.txt").filter { $0.hasPrefix("\(name) ") }
         let keys = try release.ring(name).keys.map { "\(name) \($0.id)" }

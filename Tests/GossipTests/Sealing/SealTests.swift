@@ -142,6 +142,8 @@ struct SealTests {
         let response = try #require(own.response([4], to: mark))
         let asking = try Support.opener(Support.sender, .insecure)
         #expect(asking.response(response, to: request.mark).payload == [4])
-        #expect(asking.response(response, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal))
+        #expect(
+            asking.response(response, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal)
+        )
     }
 }

@@ -55,7 +55,9 @@ enum SealingSupport {
         func replaceKeys(_ ring: KeyRing) { sealer.replaceKeys(ring) }
         func packet(_ payload: [UInt8]) -> [UInt8]? { sealer.packet(payload) }
         func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? { sealer.request(payload) }
-        func response(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? { sealer.response(payload, to: request) }
+        func response(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? {
+            sealer.response(payload, to: request)
+        }
     }
 
     /// Wraps an opener in a class, since `#expect` cannot call mutating methods.
@@ -70,8 +72,11 @@ enum SealingSupport {
         func begin(as own: MemberIdentity) { opener.begin(as: own) }
         func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult { opener.packet(bytes, now: now) }
         func request(_ bytes: [UInt8]) -> PacketOpenResult { opener.request(bytes) }
-        func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult { opener.response(bytes, to: request) }
-        func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason? {
+        func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
+            opener.response(bytes, to: request)
+        }
+        func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason?
+        {
             opener.precheck(bytes, as: kind, respondingTo: request)
         }
     }

@@ -42,7 +42,9 @@ import Testing
             for index in 1...5 { harness.deliver(index) { $0.load(LoadMessage(sequence: 1)) } }
             harness.advance(.milliseconds(100))
         }
-        let digests = harness.recorded.messages.count { if case .digest(_, isResponse: false) = $0 { true } else { false } }
+        let digests = harness.recorded.messages.count {
+            if case .digest(_, isResponse: false) = $0 { true } else { false }
+        }
         #expect(digests == 10)
     }
 
@@ -52,7 +54,9 @@ import Testing
         let digest = harness.machine.digest(for: nil)
         #expect(harness.deliver(1) { $0.digest(digest, isResponse: false) }.messages == [])
         let other = Digest(members: 1, overrides: 1)
-        #expect(harness.deliver(1) { $0.digest(other, isResponse: false) }.messages == [.digest(digest, isResponse: true)])
+        #expect(
+            harness.deliver(1) { $0.digest(other, isResponse: false) }.messages == [.digest(digest, isResponse: true)]
+        )
         #expect(harness.deliver(1) { $0.digest(other, isResponse: true) }.messages == [])
     }
 
@@ -70,7 +74,9 @@ import Testing
             writer.flags(.stateResponse, 2)
             writer.override(backendOverride)
         }
-        let effects = harness.step(.exchangeEnded(id: exchange.id, response: response, sender: GossipHarness.identity(1)))
+        let effects = harness.step(
+            .exchangeEnded(id: exchange.id, response: response, sender: GossipHarness.identity(1))
+        )
         #expect(effects.kept == [[backendOverride]])
     }
 
@@ -194,10 +200,19 @@ import Testing
             network.run(for: .seconds(60))
             #expect(network.nodes[0].view?.live.count == 5)
             #expect(network.nodes[11].view?.live.count == 7)
-            network.deliver(.setOverride(.init(pool: "p", backend: "b", property: .weight), value: 1, expiry: nil), to: 0)
+            network.deliver(
+                .setOverride(.init(pool: "p", backend: "b", property: .weight), value: 1, expiry: nil),
+                to: 0
+            )
             network.run(for: .seconds(1))
-            network.deliver(.setOverride(.init(pool: "p", backend: "b", property: .weight), value: 2, expiry: nil), to: 9)
-            network.deliver(.setOverride(.init(pool: "p", backend: "b", property: .drain), value: 1, expiry: nil), to: 1)
+            network.deliver(
+                .setOverride(.init(pool: "p", backend: "b", property: .weight), value: 2, expiry: nil),
+                to: 9
+            )
+            network.deliver(
+                .setOverride(.init(pool: "p", backend: "b", property: .drain), value: 1, expiry: nil),
+                to: 1
+            )
             network.run(for: .seconds(20))
             network.isUDPBlocked = { _, _ in false }
             network.isTCPBlocked = network.isUDPBlocked

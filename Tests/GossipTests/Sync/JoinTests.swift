@@ -87,7 +87,9 @@ import Testing
         func pass(_ time: Duration) -> [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])] {
             var asked = joining(harness.advance(time))
             for exchange in asked where exchange.to == GossipHarness.address(9) {
-                asked += joining(harness.step(.exchangeEnded(id: exchange.id, response: own, sender: GossipHarness.own)))
+                asked += joining(
+                    harness.step(.exchangeEnded(id: exchange.id, response: own, sender: GossipHarness.own))
+                )
             }
             return asked.filter { $0.to != GossipHarness.address(9) }
         }
@@ -101,7 +103,9 @@ import Testing
         while found.isEmpty, harness.now < .seconds(5) { found = pass(.milliseconds(100)) }
         let asked = try #require(found.first)
         #expect(asked.to == GossipHarness.address(1))
-        let effects = harness.step(.exchangeEnded(id: asked.id, response: response(), sender: GossipHarness.identity(1)))
+        let effects = harness.step(
+            .exchangeEnded(id: asked.id, response: response(), sender: GossipHarness.identity(1))
+        )
         #expect(effects.contains(.joined) && !harness.recorded.contains(.alone))
     }
 
@@ -133,7 +137,8 @@ import Testing
     }
 
     /// Requests for the cluster's state.
-    private func joining(_ effects: [GossipEffect]) -> [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])] {
+    private func joining(_ effects: [GossipEffect]) -> [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])]
+    {
         // Seeds also get liveness probes, which are filtered out.
         effects.exchanges.filter { $0.request.first == .stateRequest(.all) }
     }
@@ -157,7 +162,9 @@ import Testing
             harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil)).exchanges.first
         )
         #expect(exchange.to == GossipHarness.address(1))
-        let effects = harness.step(.exchangeEnded(id: exchange.id, response: response(), sender: GossipHarness.identity(1)))
+        let effects = harness.step(
+            .exchangeEnded(id: exchange.id, response: response(), sender: GossipHarness.identity(1))
+        )
         #expect(effects.contains(.joined))
     }
 
@@ -179,7 +186,9 @@ import Testing
             _ = writer.healthReports([healthReport], of: GossipHarness.identity(2))
             _ = writer.healthReports([healthReport], of: GossipHarness.identity(3))
         }
-        let effects = harness.step(.exchangeEnded(id: exchange.id, response: payload, sender: GossipHarness.identity(1)))
+        let effects = harness.step(
+            .exchangeEnded(id: exchange.id, response: payload, sender: GossipHarness.identity(1))
+        )
         #expect(effects.count { $0 == .joined } == 1)
         #expect(effects.healthReports == [GossipHarness.identity(2): [healthReport]])
         #expect(effects.views.last?.overrides == [backendOverride])

@@ -43,7 +43,8 @@ struct IPAddressTests {
         try await checkProperty(2_000) { generator in
             // Many zero groups, so that there is something to shorten.
             func half() -> UInt64 {
-                (0..<4).reduce(0) { half, _ in half << 16 | UInt64(generator.chance(50) ? 0 : generator.below(1 << 16)) }
+                (0..<4).reduce(0) { half, _ in half << 16 | UInt64(generator.chance(50) ? 0 : generator.below(1 << 16))
+                }
             }
             let written = IPAddress(high: half(), low: half())
             try #require(IPAddress(written.text) == written)

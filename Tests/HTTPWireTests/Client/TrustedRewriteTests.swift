@@ -76,10 +76,14 @@ struct TrustedRewriteTests {
         func forwardedValues(_ headers: String) throws -> [String] {
             let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n\r\n"))
             let written = head.rewrittenRequest(client: "203.0.113.9", isPeerTrusted: true, peer: "10.0.0.1")
-            return try #require(ParsedHead(request: written)).headers.filter { $0[0] == "X-Forwarded-For" }.map { $0[1] }
+            return try #require(ParsedHead(request: written)).headers.filter { $0[0] == "X-Forwarded-For" }.map {
+                $0[1]
+            }
         }
         #expect(try forwardedValues("Forwarded: for=203.0.113.9") == ["203.0.113.9, 10.0.0.1"])
-        #expect(try forwardedValues("X-Forwarded-For: 192.0.2.66, 203.0.113.9") == ["192.0.2.66, 203.0.113.9, 10.0.0.1"])
+        #expect(
+            try forwardedValues("X-Forwarded-For: 192.0.2.66, 203.0.113.9") == ["192.0.2.66, 203.0.113.9, 10.0.0.1"]
+        )
     }
 
     @Test("a trusted proxy's other headers are kept if configured")
@@ -103,7 +107,9 @@ struct TrustedRewriteTests {
             return try #require(ParsedHead(request: written)).headers.filter { names.contains($0[0]) }
         }
         #expect(try forwardedValues([]) == [["X-Forwarded-Port", "80"], ["X-Real-IP", "192.0.2.7"]])
-        #expect(try forwardedValues([.port, .realIP]) == [["X-Forwarded-Port", "8443"], ["X-Real-IP", "203.0.113.9"]])
+        #expect(
+            try forwardedValues([.port, .realIP]) == [["X-Forwarded-Port", "8443"], ["X-Real-IP", "203.0.113.9"]]
+        )
         #expect(try forwardedValues(.prefix).contains(["X-Forwarded-Prefix", "/shop/"]))
         #expect(try forwardedValues(.prefix, changes).contains(["X-Forwarded-Prefix", "/shop/api"]))
         #expect(try forwardedValues([], changes).contains(["X-Forwarded-Prefix", "/api"]))

@@ -129,7 +129,9 @@ struct CookieEditTests {
             let value = generator.text(of: signs, below: 8)
             let head = latin1("HTTP/1.1 200 OK\r\nSet-Cookie: apus=\(value); Path=/\r\n\r\n")
             guard
-                let tagged = head.withUnsafeBytes({ StickyCookieTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0) }
+                let tagged = head.withUnsafeBytes({
+                    StickyCookieTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0)
+                }
                 )
             else { return }
             // A browser returns the trimmed value between the = and the semicolon.

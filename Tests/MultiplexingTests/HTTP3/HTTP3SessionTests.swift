@@ -21,7 +21,8 @@ struct HTTP3SessionTests {
         #expect(response.sections == [":status: 103\nlink: </a>\n", ":status: 200\n", "x-end: 1\n"])
         #expect(response.body == Array("ab".utf8) && response.isComplete)
         #expect(
-            user.events.contains(.closed) && self.peer.session.streams.isEmpty && self.peer.session.unacknowledgedBytes == 0
+            user.events.contains(.closed) && self.peer.session.streams.isEmpty
+                && self.peer.session.unacknowledgedBytes == 0
         )
     }
 
@@ -73,7 +74,8 @@ struct HTTP3SessionTests {
         self.peer.exchange()
         let response = try #require(self.peer.responses[stream])
         #expect(
-            response.body == Array("no".utf8) && response.isComplete && response.reset == nil && user.events.contains(.closed)
+            response.body == Array("no".utf8) && response.isComplete && response.reset == nil
+                && user.events.contains(.closed)
         )
     }
 

@@ -32,8 +32,10 @@ struct QUICPacketTests {
     @Test("socket groups differ by host, node, address and port")
     func homes() {
         let others = [
-            QUICSocketGroupID(.host("b"), address: "::", port: 443), QUICSocketGroupID(.node("a"), address: "::", port: 443),
-            QUICSocketGroupID(.host("a"), address: "0.0.0.0", port: 443), QUICSocketGroupID(.host("a"), address: "::", port: 444),
+            QUICSocketGroupID(.host("b"), address: "::", port: 443),
+            QUICSocketGroupID(.node("a"), address: "::", port: 443),
+            QUICSocketGroupID(.host("a"), address: "0.0.0.0", port: 443),
+            QUICSocketGroupID(.host("a"), address: "::", port: 444),
         ]
         #expect(Set(others + [self.home]).count == 5)
     }
@@ -66,7 +68,10 @@ struct QUICPacketTests {
         }
     }
 
-    @Test("a stateless reset is shorter than the packet that triggered it", arguments: [(21, 0), (22, 21), (44, 43), (1_200, 43)])
+    @Test(
+        "a stateless reset is shorter than the packet that triggered it",
+        arguments: [(21, 0), (22, 21), (44, 43), (1_200, 43)]
+    )
     func resets(cause: Int, length: Int) {
         let datagram = [UInt8](repeating: 0x40, count: cause)
         #expect(self.response(to: datagram) { $0.writeStatelessReset(to: $1, key: self.keys.current) }.count == length)

@@ -124,7 +124,10 @@ final class QUICPeer {
         self.session.delegate = self
         let event: quic_client_event = { owner, stream, bytes, count, isLast, reset in
             let peer = Unmanaged<QUICPeer>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue()
-            peer.responses[stream, default: ReceivedMessage()].bytes += UnsafeRawBufferPointer(start: bytes, count: Int(count))
+            peer.responses[stream, default: ReceivedMessage()].bytes += UnsafeRawBufferPointer(
+                start: bytes,
+                count: Int(count)
+            )
             if isLast { peer.responses[stream]?.isComplete = true }
             if reset >= 0 { peer.responses[stream]?.reset = Int(reset) }
         }

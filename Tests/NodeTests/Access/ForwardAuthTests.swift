@@ -23,7 +23,8 @@ struct ForwardAuthTests {
     ) async throws -> (answers: [Message], requests: [Message]) {
         let backend = try Backend.responding()
         let route = "{forward_auth: {pool: auth, \(keys)}, pool: main}"
-        let responses = try await serve(routes: [route], pools: ["main": backend, "auth": service], listener: listener) {
+        let responses = try await serve(routes: [route], pools: ["main": backend, "auth": service], listener: listener)
+        {
             (node: RunningNode) async throws in
             let client = try node.client()
             return try requests.map { try client.exchange($0) }
@@ -72,7 +73,11 @@ struct ForwardAuthTests {
     @Test("oauth2-proxy's 401 redirects browsers to its login page, and its cookies are forwarded")
     func oauth2Proxy() async throws {
         let service = try self.service(
-            RawResponse.status("202 Accepted", "", "X-Auth-Request-User: alice\r\nSet-Cookie: _oauth2_proxy=new; HttpOnly"),
+            RawResponse.status(
+                "202 Accepted",
+                "",
+                "X-Auth-Request-User: alice\r\nSet-Cookie: _oauth2_proxy=new; HttpOnly"
+            ),
             otherwise: RawResponse.status("401 Unauthorized", "Unauthorized\n", "Content-Type: text/plain")
         )
         let keys = "path: /oauth2/auth, copy_headers: X-Auth-Request-User, sign_in: /oauth2/sign_in"
@@ -103,7 +108,9 @@ struct ForwardAuthTests {
             (RawResponse.status("302 Found", "", "Location: /login\r\nSet-Cookie: state=1"), "path: /", "/login"),
         ]
         for (response, keys, place) in responses {
-            for (browsersAndScripts, people, programs) in [("browsers", 302, 401), ("all", 302, 302), ("none", 401, 401)] {
+            for (browsersAndScripts, people, programs) in [
+                ("browsers", 302, 401), ("all", 302, 302), ("none", 401, 401),
+            ] {
                 let service = try Backend.responding(response)
                 let (got, _) = try await self.exchange(
                     "\(keys), sign_in_for: \(browsersAndScripts)",

@@ -15,7 +15,9 @@ struct BodyRoutingTests {
     ) async throws -> Result {
         func echoing(_ name: String) throws -> Backend {
             try Backend { connection in
-                while let request = try connection.request() { try connection.send(RawResponse.ok(name + request.text)) }
+                while let request = try connection.request() {
+                    try connection.send(RawResponse.ok(name + request.text))
+                }
             }
         }
         let (gold, main) = (try echoing("gold:"), try echoing("main:"))

@@ -106,7 +106,9 @@ struct MirrorTests {
     @Test("an oversized body is not mirrored in any framing, and reaches the main pool intact")
     func tooLong() async throws {
         let main = try Backend { connection in
-            while let request = try connection.request() { try connection.send(RawResponse.ok("\(request.body.count)")) }
+            while let request = try connection.request() {
+                try connection.send(RawResponse.ok("\(request.body.count)"))
+            }
         }
         let shadow = try Backend.responding()
         try await serveMirror("{pool: shadow, body_size: 4B}", to: shadow, main: main) { node, _ in

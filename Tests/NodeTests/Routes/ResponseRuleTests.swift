@@ -11,7 +11,9 @@ struct ResponseRuleTests {
                 let parts = request.target.split(separator: "/").map(String.init)
                 let headers =
                     "Content-Type: \(parts[1])/x\r\nCache-Control: private\r\nLocation: http://old/a\r\nServer: s"
-                try connection.send(RawResponse.status("\(parts[0]) X", request.method == "HEAD" ? "" : "body", headers))
+                try connection.send(
+                    RawResponse.status("\(parts[0]) X", request.method == "HEAD" ? "" : "body", headers)
+                )
             }
         }
         let listener = """

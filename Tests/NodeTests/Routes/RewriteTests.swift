@@ -100,7 +100,9 @@ struct RewriteTests {
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 let headers = "Server: b\r\nX-Powered-By: c\r\nSet-Cookie: a=1\r\nSet-Cookie: b=2\r\nX-Set: old"
-                try connection.send("HTTP/1.1 103 Early Hints\r\nX-Powered-By: c\r\n\r\n" + RawResponse.ok("ok", headers))
+                try connection.send(
+                    "HTTP/1.1 103 Early Hints\r\nX-Powered-By: c\r\n\r\n" + RawResponse.ok("ok", headers)
+                )
             }
         }
         let gone = try Backend.refusing()

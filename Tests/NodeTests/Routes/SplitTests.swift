@@ -5,7 +5,9 @@ import Testing
 @Suite("Weighted splits over the wire")
 struct SplitTests {
     private func texts(_ route: String, _ requests: [String]) async throws -> [String] {
-        let pools: KeyValuePairs = ["a": try Backend.responding(RawResponse.ok("a")), "b": try .responding(RawResponse.ok("b"))]
+        let pools: KeyValuePairs = [
+            "a": try Backend.responding(RawResponse.ok("a")), "b": try .responding(RawResponse.ok("b")),
+        ]
         return try await serve(routes: [route], pools: pools) { node in
             let client = try node.client()
             return try requests.map { try client.exchange($0).text }
@@ -18,7 +20,9 @@ struct SplitTests {
         func split(_ a: Int, _ b: Int) -> String {
             "{pools: [{pool: a, weight: \(a)}, {pool: b, weight: \(b)}], \(key)}"
         }
-        let pools: KeyValuePairs = ["a": try Backend.responding(RawResponse.ok("a")), "b": try .responding(RawResponse.ok("b"))]
+        let pools: KeyValuePairs = [
+            "a": try Backend.responding(RawResponse.ok("a")), "b": try .responding(RawResponse.ok("b")),
+        ]
         let routes = [
             "{match: {path: /less}, \(split(100, 1).dropFirst())",
             "{match: {path: /more}, \(split(1, 100).dropFirst())",

@@ -6,7 +6,8 @@ import ApusConfiguration
 struct StickyBackends: Sendable {
     let backends: [Backend]
 
-    init(_ count: Int, response: @escaping @Sendable (String, Message) -> String = { name, _ in RawResponse.ok(name) }) throws
+    init(_ count: Int, response: @escaping @Sendable (String, Message) -> String = { name, _ in RawResponse.ok(name) })
+        throws
     {
         backends = try (0..<count).map { number in
             try Backend { connection in

@@ -173,7 +173,9 @@ struct SendProxyTests {
                 let port = TestSocket.port(of: connection.stream.descriptor)
                 let isCheck = line.hasPrefix("PROXY TCP4 127.0.0.1 127.0.0.1 ") && line.hasSuffix(" \(port)")
                 while let request = try connection.request() {
-                    try connection.send(request.target == "/check" && !isCheck ? RawResponse.status("500 No") : RawResponse.ok())
+                    try connection.send(
+                        request.target == "/check" && !isCheck ? RawResponse.status("500 No") : RawResponse.ok()
+                    )
                 }
             } else {
                 let header = try connection.stream.read(16)
@@ -181,7 +183,9 @@ struct SendProxyTests {
                 guard isCheck || Array(header[12...]) == [0x21, 0x11, 0, 12] else { return }
                 if !isCheck { _ = try connection.stream.read(12) }
                 while let request = try connection.request() {
-                    try connection.send(request.target == "/check" && !isCheck ? RawResponse.status("500 No") : RawResponse.ok())
+                    try connection.send(
+                        request.target == "/check" && !isCheck ? RawResponse.status("500 No") : RawResponse.ok()
+                    )
                 }
             }
         }

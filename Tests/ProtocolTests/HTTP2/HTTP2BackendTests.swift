@@ -113,7 +113,8 @@ struct HTTP2BackendTests {
                 switch frames.partial(on: stream)[":path"] {
                 case "/status": try frames.begin(["x": "1"], stream: stream)
                 case "/name": try frames.begin(TestHeaderList([(":status", "200"), ("Upper", "1")]), stream: stream)
-                case "/value": try frames.begin(TestHeaderList([(":status", "200"), ("x", "1\r\ny: 2")]), stream: stream)
+                case "/value":
+                    try frames.begin(TestHeaderList([(":status", "200"), ("x", "1\r\ny: 2")]), stream: stream)
                 case "/length":
                     try frames.begin([":status": "200", "content-length": "3"], stream: stream, isLast: false)
                     try frames.sendData("abcd", on: stream, isLast: true)

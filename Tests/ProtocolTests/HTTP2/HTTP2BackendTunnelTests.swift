@@ -78,7 +78,10 @@ struct HTTP2BackendTunnelTests {
         let asked = Monitor<TestHeaderList?>(nil)
         try await serve(backend([:], asked), pool: "protocol: h2") { node async throws in
             // The connection closes, since further bytes may belong to the requested protocol.
-            #expect(try node.exchange(WebSocket.request()).mismatches(asLocal: 501, "http_request_error", closes: true) == [])
+            #expect(
+                try node.exchange(WebSocket.request()).mismatches(asLocal: 501, "http_request_error", closes: true)
+                    == []
+            )
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             #expect(try client.response(on: stream).status == 501)

@@ -40,7 +40,8 @@ struct HTTP2ClientTests {
                 let common = [
                     "curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}",
                 ]
-                return try ExternalProgram(command: common + words + more + ["https://a.example:\(port)/x"]).waitForExit().text
+                return try ExternalProgram(command: common + words + more + ["https://a.example:\(port)/x"])
+                    .waitForExit().text
             }
             #expect(try get("web") == "secret|2")
             #expect(try get("web", "--http1.1") == "secret|1.1")
@@ -104,7 +105,9 @@ struct HTTP2ClientTests {
     @Test("requests with bodies arrive whole, with their length or in chunks, with trailers and joined cookies")
     func bodies() async throws {
         let backend = try Backend { connection in
-            while let request = try connection.request() { try connection.send(RawResponse.ok("\(request.body.count)")) }
+            while let request = try connection.request() {
+                try connection.send(RawResponse.ok("\(request.body.count)"))
+            }
         }
         try await serve(backend) { node in
             let client = try RawHTTP2Peer(node.endpoint)
@@ -148,11 +151,15 @@ struct HTTP2ClientTests {
         }
         try await serve(backend) { node in
             let client = try RawHTTP2Peer(node.endpoint)
-            func get(_ path: String) throws -> ReceivedHTTP2Message { try client.exchange(RawHTTP2Peer.request("GET", path)) }
+            func get(_ path: String) throws -> ReceivedHTTP2Message {
+                try client.exchange(RawHTTP2Peer.request("GET", path))
+            }
             for path in ["/length", "/chunked", "/close", "/early"] {
                 let response = try get(path)
                 #expect(response.status == 200 && response.text == "abc" && response.reset == nil, "\(path)")
-                #expect(response["connection"] == nil && response["transfer-encoding"] == nil && response["x-hop"] == nil)
+                #expect(
+                    response["connection"] == nil && response["transfer-encoding"] == nil && response["x-hop"] == nil
+                )
             }
             #expect(try get("/length")["x-end"] == "2")
             #expect(try get("/chunked").trailers?.first(name: "x-sum") == "9")

@@ -233,7 +233,9 @@ struct HTTP2TunnelTests {
                 try client.sendData("GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n", on: stream)
                 return try client.response(on: stream).status
             }
-            let responses = ["/off": 501, "/fixed": 501, "/moved": 301, "/ignorant": 501, "/outdated": 426, "/liar": 502]
+            let responses = [
+                "/off": 501, "/fixed": 501, "/moved": 301, "/ignorant": 501, "/outdated": 426, "/liar": 502,
+            ]
             for (path, expected) in responses { #expect(try status(Self.connect(path)) == expected, "\(path)") }
             #expect(try status(Self.connect(to: "chat")) == 501)
             #expect(try status(Self.connect(to: "websocket, chat")) == 400)

@@ -69,7 +69,9 @@ struct TLSClientCertificateTests {
             #expect(try client.get().status == 200)
             let value = backend.requests.first?["x-forwarded-client-cert"] ?? ""
             let words = ["openssl", "x509", "-in", mine.certificate, "-noout", "-subject", "-nameopt", "RFC2253"]
-            let expected = try ExternalProgram(command: words).waitForExit().text.dropFirst("subject=".count).split(separator: "\n").first
+            let expected = try ExternalProgram(command: words).waitForExit().text.dropFirst("subject=".count).split(
+                separator: "\n"
+            ).first
             #expect(value.hasSuffix(#";Subject="\#(try #require(expected))";URI="#), "\(value)")
         }
     }

@@ -6,7 +6,8 @@ import Testing
 @Suite("An intermediate CA trusted without its root")
 struct TLSIntermediateTests {
     /// Calls `body` with two intermediate CAs of the same root.
-    private func certified(_ body: (_ trusted: OpenSSLTestCA, _ other: OpenSSLTestCA) async throws -> Void) async throws {
+    private func certified(_ body: (_ trusted: OpenSSLTestCA, _ other: OpenSSLTestCA) async throws -> Void) async throws
+    {
         let root = try OpenSSLTestCA("Root")
         let (trusted, other) = (try OpenSSLTestCA("Trusted", under: root), try OpenSSLTestCA("Other", under: root))
         defer { for authority in [root, trusted, other] { authority.remove() } }

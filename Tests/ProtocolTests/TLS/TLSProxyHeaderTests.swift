@@ -95,7 +95,11 @@ struct TLSProxyHeaderTests {
         defer { authority.remove() }
         let issued = try authority.issue("backend", "DNS:app.example")
         let isAnnounced = !more.isEmpty
-        let shadow = try NginxTLSBackend(issued, isAnnounced ? Self.who : "", listen: isAnnounced ? "proxy_protocol" : "")
+        let shadow = try NginxTLSBackend(
+            issued,
+            isAnnounced ? Self.who : "",
+            listen: isAnnounced ? "proxy_protocol" : ""
+        )
         defer { shadow.stop() }
         let main = try Backend.responding()
         let yaml = """

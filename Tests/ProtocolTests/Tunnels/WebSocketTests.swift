@@ -59,7 +59,9 @@ struct WebSocketTests {
     func refused(keepalive: Int) async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(request.target == "/ws" ? RawResponse.status("426 Upgrade Required") : RawResponse.ok())
+                try connection.send(
+                    request.target == "/ws" ? RawResponse.status("426 Upgrade Required") : RawResponse.ok()
+                )
             }
         }
         try await serve(backend, pool: "keepalive: \(keepalive)") { node in

@@ -136,7 +136,9 @@ struct ChangedConnectionTests {
         let backend = SharedBackend(gone, pool: "main") { pool, backend in
             told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") }
         }
-        for now in [5, 6, 1_000_000_004, 1_000_000_005, 1_000_000_006] as [UInt64] { backend.reportUnreachable(now: now) }
+        for now in [5, 6, 1_000_000_004, 1_000_000_005, 1_000_000_006] as [UInt64] {
+            backend.reportUnreachable(now: now)
+        }
         #expect(told.withLockedValue { $0 } == ["main/gone", "main/gone"])
         told.withLockedValue { $0 = [] }
         try await DynamicPoolServer.run(

@@ -169,7 +169,9 @@ import Testing
                     if let number = path.flatMap({ Int($0) }) { self.requests[number].sent += 1 }
                 }
             }
-            if self.harness.inFlight.contains(where: { $0 < 0 }) { self.violations.append("a place was given back twice") }
+            if self.harness.inFlight.contains(where: { $0 < 0 }) {
+                self.violations.append("a place was given back twice")
+            }
         }
 
         /// Runs all remaining exchanges to completion or timeout.
@@ -189,11 +191,15 @@ import Testing
         }
 
         private mutating func check() {
-            if self.harness.inFlight != [0, 0, 0] { self.violations.append("in flight at the end: \(self.harness.inFlight)") }
+            if self.harness.inFlight != [0, 0, 0] {
+                self.violations.append("in flight at the end: \(self.harness.inFlight)")
+            }
             if self.harness.worker.exchangeCount != 0 {
                 self.violations.append("\(self.harness.worker.exchangeCount) exchanges are left")
             }
-            if self.harness.worker.bufferedBytes != 0 { self.violations.append("\(self.harness.worker.bufferedBytes) bytes are held") }
+            if self.harness.worker.bufferedBytes != 0 {
+                self.violations.append("\(self.harness.worker.bufferedBytes) bytes are held")
+            }
             for client in self.clients {
                 let responses = client.wire.text.components(of: "HTTP/1.1 ")
                 let count = client.requests.count

@@ -20,7 +20,9 @@ import Testing
     }
 
     /// Sends a request, and returns the client and backend connections.
-    private func sendRequest(_ harness: ProxyHarness, _ request: String = Self.get) throws -> (client: FakeConnection, backend: FakeConnection) {
+    private func sendRequest(_ harness: ProxyHarness, _ request: String = Self.get) throws -> (
+        client: FakeConnection, backend: FakeConnection
+    ) {
         let client = try harness.client()
         client.send(request)
         harness.settle()
@@ -102,7 +104,9 @@ import Testing
             harness.settle()
             let first = harness.connector.pendingConnects.first?.port
             harness.refuse()
-            #expect(harness.connector.pendingConnects.count == 1 && harness.connector.pendingConnects.first?.port != first)
+            #expect(
+                harness.connector.pendingConnects.count == 1 && harness.connector.pendingConnects.first?.port != first
+            )
             harness.refuse()
             harness.refuse()
             #expect(client.takeText().hasPrefix("HTTP/1.1 502 "))
@@ -287,7 +291,10 @@ import Testing
 
     @Test func uploading_client_gets_an_early_response() throws {
         try self.runScript { harness in
-            let (client, backend) = try self.sendRequest(harness, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 30\r\n\r\n")
+            let (client, backend) = try self.sendRequest(
+                harness,
+                "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 30\r\n\r\n"
+            )
             backend.send("HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n")
             harness.settle()
             #expect(client.isOutputEnded)

@@ -146,7 +146,10 @@ import Testing
                 // Connecting and attaching are one attempt.
                 if failure == .closed { machine.attached(reused: false) }
                 let last = Machine.FailureAction.respond(failure.reason)
-                #expect(machine.attemptFailed(failure) == (attempt < RetryRules.defaultAttempts ? .retryOnOtherBackend : last))
+                #expect(
+                    machine.attemptFailed(failure)
+                        == (attempt < RetryRules.defaultAttempts ? .retryOnOtherBackend : last)
+                )
             }
         }
     }

@@ -66,7 +66,9 @@ import Testing
         var machine = self.machine()
         machine.connecting()
         // No backend has processed this request.
-        #expect(machine.attemptFailed(.connect(.connectTimeout), hasRetryBudget: isAffordable()) == .retryOnOtherBackend)
+        #expect(
+            machine.attemptFailed(.connect(.connectTimeout), hasRetryBudget: isAffordable()) == .retryOnOtherBackend
+        )
         machine.attached(reused: true)
         #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .retryOnNewConnection)
         #expect(asked == 0)
@@ -85,7 +87,9 @@ import Testing
             #expect(machine.isRepeatable == isAllowed)
             machine.attached(reused: false)
             #expect(machine.canFailOver == isAllowed)
-            #expect(machine.attemptFailed(.closed) == (isAllowed ? .retryOnOtherBackend : .respond(.connectionTerminated)))
+            #expect(
+                machine.attemptFailed(.closed) == (isAllowed ? .retryOnOtherBackend : .respond(.connectionTerminated))
+            )
         }
     }
 

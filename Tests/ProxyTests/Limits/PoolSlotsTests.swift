@@ -57,7 +57,8 @@ import Testing
     }
 
     /// Picks a sticky session's backend and describes the result.
-    private func pickResult(_ pool: LoopPool, at backend: LoopBackend, tried: TriedBackends = TriedBackends()) -> String {
+    private func pickResult(_ pool: LoopPool, at backend: LoopBackend, tried: TriedBackends = TriedBackends()) -> String
+    {
         self.text(pool.acquire(session: backend, tried: tried, now: 0))
     }
 

@@ -37,7 +37,9 @@ struct QUICSocketsTests {
     func issuedIDs() throws {
         #expect(!self.sockets.updateSteering(Array(self.sockets.claim(4).prefix(1)), accepting: true).attachFailed)
         for slot in 0..<4 {
-            let id = self.key.makeID(QUICSocketGroupID(.node("a"), address: "", port: 1), slot: slot).withBytes { Array($0) }
+            let id = self.key.makeID(QUICSocketGroupID(.node("a"), address: "", port: 1), slot: slot).withBytes {
+                Array($0)
+            }
             #expect(try [self.slot(of: [0x40] + id + [0]), self.slot(of: self.long(id))] == [slot, slot])
         }
     }

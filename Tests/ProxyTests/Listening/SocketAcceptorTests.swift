@@ -31,7 +31,12 @@ struct SocketAcceptorTests {
         let directory = try TemporaryDirectory()
         let socket = try ListeningSocket.open(host == "unix" ? .unix("\(directory.path)/socket") : .ip(host, port: 0))
         var random = FastGenerator(seed: 1)
-        let workers = try Worker.start(count: 1, log: nil, errorResponses: ErrorResponseWriter(nodeName: "lb-1"), random: &random)
+        let workers = try Worker.start(
+            count: 1,
+            log: nil,
+            errorResponses: ErrorResponseWriter(nodeName: "lb-1"),
+            random: &random
+        )
         let (worker, listener) = (workers[0], try Sample.listener())
         let entrance = ConnectionDispatcher(worker: worker, listener: listener)
         try await worker.eventLoop.submit { worker.add(listener) }.get()

@@ -64,8 +64,11 @@ import Testing
         return line
     }
 
-    private func end(_ line: inout ByteBuffer, _ record: ExchangeRecord = ExchangeRecord(), reason: LocalResponseReason? = nil)
-    {
+    private func end(
+        _ line: inout ByteBuffer,
+        _ record: ExchangeRecord = ExchangeRecord(),
+        reason: LocalResponseReason? = nil
+    ) {
         self.log.end(
             &line,
             record: record,

@@ -65,7 +65,9 @@ import Testing
         let received = self.group.next().makePromise(of: String.self)
         ClientBootstrap(group: self.group)
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(TextCollector(received)) }
+                channel.eventLoop.makeCompletedFuture {
+                    try channel.pipeline.syncOperations.addHandler(TextCollector(received))
+                }
             }
             .connect(to: address)
             .whenFailure { received.fail($0) }

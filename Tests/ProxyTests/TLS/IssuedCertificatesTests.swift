@@ -13,7 +13,9 @@ import Testing
     private func certificate(_ name: String) throws -> IssuedCertificate {
         let key = try #require(SigningKey.generate())
         let names = name.split(separator: " ").map { CertificateName.host(String($0)) }
-        let pem = try #require(SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_900_000_000))
+        let pem = try #require(
+            SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_900_000_000)
+        )
         return try #require(IssuedCertificate(name: name, chain: pem, key: key, account: "a"))
     }
 

@@ -16,7 +16,9 @@ import Tracing
     }
 
     /// Creates a node with these listener keys and `traces` settings.
-    private func harness(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws -> ProxyHarness {
+    private func harness(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws
+        -> ProxyHarness
+    {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", \(listener)}}
             pools: {main: {backends: ["192.0.2.9:1", "192.0.2.9:2"]\(pool)}}

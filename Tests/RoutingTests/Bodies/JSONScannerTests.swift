@@ -141,7 +141,9 @@ import Testing
 
 @Suite struct FormScannerTests {
     private func find(_ name: String, in text: String) -> FormScanner.LookupResult {
-        withBytes(text) { FormScanner.values(of: ByteStringTable([Array(name.utf8): 0]), in: $0, within: MatchBudget())[0] }
+        withBytes(text) {
+            FormScanner.values(of: ByteStringTable([Array(name.utf8): 0]), in: $0, within: MatchBudget())[0]
+        }
     }
 
     @Test(arguments: [

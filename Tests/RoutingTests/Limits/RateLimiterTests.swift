@@ -18,7 +18,8 @@ import Testing
         )
     }
 
-    private func passes(_ limiter: RateLimiter, from client: String = "192.0.2.1", _ headers: String...) throws -> Bool {
+    private func passes(_ limiter: RateLimiter, from client: String = "192.0.2.1", _ headers: String...) throws -> Bool
+    {
         let address = try #require(IPAddress(client))
         let client = RequestClient(address: address, port: 1)
         let wait = Sample.withRequest(headers: headers) { parser, bytes in

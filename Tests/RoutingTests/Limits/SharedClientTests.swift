@@ -103,7 +103,10 @@ import Testing
         #expect(outcome.mean > 0.8 * Double(Self.limit) && outcome.mean < 1.2 * Double(Self.limit))
     }
 
-    @Test("a client well below its limit is never rejected", arguments: [Run(nodes: 3, load: 0.3), Run(nodes: 10, load: 0.3)])
+    @Test(
+        "a client well below its limit is never rejected",
+        arguments: [Run(nodes: 3, load: 0.3), Run(nodes: 10, load: 0.3)]
+    )
     func below(run: Run) {
         #expect(self.outcome(of: run).falseRejectionRate == 0)
     }

@@ -261,7 +261,8 @@ import Testing
 
     @Test(
         arguments: [
-            ("/x/../a", RouteTarget.hasDotSegments), ("/..", .hasDotSegments), ("/./a", .hasDotSegments), ("/a/.", .hasDotSegments),
+            ("/x/../a", RouteTarget.hasDotSegments), ("/..", .hasDotSegments), ("/./a", .hasDotSegments),
+            ("/a/.", .hasDotSegments),
             ("/x/%2E%2e/a", .hasDotSegments), ("/x/%2e", .hasDotSegments), ("http://a/../a", .hasDotSegments),
             ("/x%2F..%2fa", .ambiguous), ("/b;x%2f..%2Fa", .ambiguous), ("/x;%2Fadmin", .ambiguous),
             ("/x;a%5cb/c", .ambiguous), ("/%u0061", .ambiguous), ("/x/..;v=1/a", .ambiguous), ("/x\\..\\a", .ambiguous),

@@ -54,7 +54,9 @@ extension ClusterSimulation {
                 return checking.count { known.contains($0.identity) }
             }.max()
             let isStable = isUp && most ?? 0 <= CheckerAssignment.checkerCount
-            if !isStable { log { "\(places[index]) is checked by \(checking.map(\.identity)), up everywhere: \(isUp)" } }
+            if !isStable {
+                log { "\(places[index]) is checked by \(checking.map(\.identity)), up everywhere: \(isUp)" }
+            }
             return isStable
         }
     }

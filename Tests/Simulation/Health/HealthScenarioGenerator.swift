@@ -51,7 +51,8 @@ struct HealthScenarioGenerator {
     }
 
     private enum Disturbance {
-        case brokenCheck, firewall, death, outage, lostChecks, overload, newcomers, restart, leave, partition, stop, heal
+        case brokenCheck, firewall, death, outage, lostChecks, overload, newcomers, restart, leave, partition, stop,
+            heal
     }
 
     private mutating func disturb() {
@@ -65,7 +66,10 @@ struct HealthScenarioGenerator {
         case .death: begin(.init(places: somePlaces, response: badResponse), "dead")
         case .outage: begin(.init(response: badResponse), "everything dead")
         case .lostChecks:
-            begin(.init(response: badResponse, isForRequests: false, share: 0.02 + 0.2 * random.fraction()), "lost checks")
+            begin(
+                .init(response: badResponse, isForRequests: false, share: 0.02 + 0.2 * random.fraction()),
+                "lost checks"
+            )
         case .overload:
             let hosts = some(of: up.sorted(), most: 1)
             begin(.init(hosts: hosts, response: .none, isForRequests: false, share: 0.7), "a host without time")
@@ -121,7 +125,9 @@ struct HealthScenarioGenerator {
         mutating get { Set(some(of: Array(BackendGroundTruth(pools: health.pools).places.indices)).map(place)) }
     }
 
-    private func place(_ index: Int) -> BackendGroundTruth.BackendID { BackendGroundTruth(pools: health.pools).places[index] }
+    private func place(_ index: Int) -> BackendGroundTruth.BackendID {
+        BackendGroundTruth(pools: health.pools).places[index]
+    }
 
     private mutating func some(of all: [Int], most: Int = .max) -> Set<Int> {
         Set(all.shuffled(using: &random).prefix(min(most, 1 + random.below(all.count))))

@@ -64,7 +64,9 @@ struct HealthSimulationTests {
         scenario.steps += [.pass(.seconds(5)), .backends(.begin(lost, "lost checks"))]
         for number in 2..<10 {
             let rest = random.below(health.pools[0])
-            let places = (0..<health.pools[0]).filter { $0 != rest }.map { BackendGroundTruth.BackendID(pool: 0, backend: $0) }
+            let places = (0..<health.pools[0]).filter { $0 != rest }.map {
+                BackendGroundTruth.BackendID(pool: 0, backend: $0)
+            }
             let dead = BackendGroundTruth.Fault(number: number, places: Set(places))
             scenario.steps += [
                 .pass(.milliseconds(3_000 + random.below(4_000))),

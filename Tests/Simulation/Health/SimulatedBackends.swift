@@ -44,7 +44,8 @@ final class SimulatedBackends {
     init(_ settings: HealthSettings, hostCount: Int) {
         window = settings.window
         recovery = settings.longestRound * Double(settings.healthyThreshold) + .milliseconds(300)
-        recheckWindow = settings.timing.downRecheckInterval * (1 + CheckSchedule.jitter) + recovery + settings.longestRound
+        recheckWindow =
+            settings.timing.downRecheckInterval * (1 + CheckSchedule.jitter) + recovery + settings.longestRound
         world = BackendGroundTruth(pools: settings.pools)
         let count = world.places.count
         routes = Array(repeating: Array(repeating: Route(), count: count), count: hostCount)
@@ -95,7 +96,13 @@ final class SimulatedBackends {
                         world.places[$0].pool == place.pool && outcomes[$0].isUsed && routes[$0].openSince != nil
                     }
                 }
-                ?? deadViolation(outcome, routes[index], dead: deadSince[index], awakeSince: health.awakeSince, now: now)
+                ?? deadViolation(
+                    outcome,
+                    routes[index],
+                    dead: deadSince[index],
+                    awakeSince: health.awakeSince,
+                    now: now
+                )
             if let violation { return "\(place) \(violation) (\(outcome))" }
         }
         return nil
@@ -133,7 +140,9 @@ final class SimulatedBackends {
         now: Duration
     ) -> String? {
         guard outcome.state == .up else { return nil }
-        if let dead, now - max(dead, awakeSince) > window + Self.propagationDelay { return "is up, and dead for \(now - dead)" }
+        if let dead, now - max(dead, awakeSince) > window + Self.propagationDelay {
+            return "is up, and dead for \(now - dead)"
+        }
         // A node alone may have had it down before, for another reason.
         guard outcome.alone == .down, let cut = route.cutSince else { return nil }
         let since = now - max(outcome.aloneSince, cut + Self.propagationDelay, awakeSince)

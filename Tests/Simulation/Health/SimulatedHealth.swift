@@ -91,7 +91,8 @@ final class SimulatedHealth {
         }
     }
 
-    func hear(_ healthReports: [HealthReport], from member: String, now: Duration, using random: inout SeededGenerator) {
+    func hear(_ healthReports: [HealthReport], from member: String, now: Duration, using random: inout SeededGenerator)
+    {
         for healthReport in healthReports {
             guard let backend = backends.first(where: { $0.key == healthReport.key }) else { continue }
             let observation = ClusterHealthState.Observation(

@@ -96,7 +96,9 @@ package enum ConfigurationKeys {
 
     /// The expected value type; nil if it is unknown or a mapping with known keys.
     private static func value(at location: ProbeLocation, depth: Int = 0) -> Value? {
-        guard depth < 4, let error = location.errors(with: "~").first(where: { $0.path == location.path }) else { return nil }
+        guard depth < 4, let error = location.errors(with: "~").first(where: { $0.path == location.path }) else {
+            return nil
+        }
         switch RepairHint(error.message) {
         case .value(let words): return .single(words)
         case .list: return .list(self.value(at: location.element, depth: depth + 1))
@@ -108,7 +110,9 @@ package enum ConfigurationKeys {
     /// The template variables allowed at a key, taken from the parser's error for an unknown one.
     static func names(in text: String) -> [String] {
         self.errors(in: text).lazy.map(\.message).compactMap { error in
-            error.firstRange(of: "variables are ").map { error[$0.upperBound...].split(separator: ", ").map(String.init) }
+            error.firstRange(of: "variables are ").map {
+                error[$0.upperBound...].split(separator: ", ").map(String.init)
+            }
         }.first ?? []
     }
 

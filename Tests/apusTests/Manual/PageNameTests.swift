@@ -29,7 +29,8 @@ struct PageNameTests {
             guard !link.contains("://") else { continue }
             let parts = link.split(separator: "#", omittingEmptySubsequences: false)
             let directory = Manual.root.appending(path: page).deletingLastPathComponent()
-            let file = parts[0].isEmpty ? Manual.root.appending(path: page) : directory.appending(path: String(parts[0]))
+            let file =
+                parts[0].isEmpty ? Manual.root.appending(path: page) : directory.appending(path: String(parts[0]))
             #expect(FileManager.default.fileExists(atPath: file.path()), "\(link)")
             guard parts.count > 1 else { continue }
             let target = file.standardized.path().replacing(Manual.root.standardized.path(), with: "")

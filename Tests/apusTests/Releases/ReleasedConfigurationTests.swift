@@ -47,7 +47,12 @@ struct ReleasedConfigurationTests {
     /// Collects the known keys of a tree.
     ///
     /// The others are user-chosen names.
-    private static func collect(_ tree: ConfigurationTree, below path: String, known: Set<String>, _ used: inout Set<String>) {
+    private static func collect(
+        _ tree: ConfigurationTree,
+        below path: String,
+        known: Set<String>,
+        _ used: inout Set<String>
+    ) {
         switch tree.value {
         case .list(let elements):
             for element in elements { collect(element, below: path, known: known, &used) }

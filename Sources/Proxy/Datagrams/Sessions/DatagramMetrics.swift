@@ -22,9 +22,9 @@ struct DatagramMetrics: Sendable {
     var requests = Flow()
     /// Datagrams received from backends.
     var responses = Flow()
-    /// Dropped datagrams, indexed by ``DatagramLoss``; allocated lazily.
+    /// Dropped datagrams, indexed by ``DatagramDropReason``; allocated lazily.
     private var losses: [UInt64] = []
-    /// Finished sessions, indexed by ``SessionEnd``; allocated lazily.
+    /// Finished sessions, indexed by ``UDPSessionEndReason``; allocated lazily.
     private var ends: [UInt64] = []
 
     mutating func countDropped(_ count: Int, _ loss: DatagramDropReason) {

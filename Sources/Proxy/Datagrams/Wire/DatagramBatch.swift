@@ -131,7 +131,10 @@ final class DatagramBatch {
 
     func received(_ slot: Int, _ controlMessages: ControlMessages) -> ReceivedDatagrams {
         let bytes = Int(self.headers[slot].length)
-        return ReceivedDatagrams(bytes: bytes, segmentSize: controlMessages.segmentSize < bytes ? controlMessages.segmentSize : 0)
+        return ReceivedDatagrams(
+            bytes: bytes,
+            segmentSize: controlMessages.segmentSize < bytes ? controlMessages.segmentSize : 0
+        )
     }
 
     /// The bytes in a slot.

@@ -86,7 +86,12 @@ enum Accounting {
         for suspect in extras.banCandidates { suspect.record(outcome, now: WallClock.milliseconds) }
     }
 
-    static func recordMetrics(_ exchange: Exchange, _ reason: LocalResponseReason?, _ errorDetail: InvalidResponseError?, now: UInt64) {
+    static func recordMetrics(
+        _ exchange: Exchange,
+        _ reason: LocalResponseReason?,
+        _ errorDetail: InvalidResponseError?,
+        now: UInt64
+    ) {
         let listener = exchange.connection.listener
         guard let own = exchange.pool else {
             if let reason { listener.metrics.reasons[Int(reason.rawValue)] &+= 1 }

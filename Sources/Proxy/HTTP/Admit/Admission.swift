@@ -27,7 +27,13 @@ enum Admission {
         isLocalCommand: Bool,
         now: UInt64
     ) -> Verdict {
-        var verdict = self.check(listenerLimits.limits, about: request, awaiting: names, isLocalCommand: isLocalCommand, now: now)
+        var verdict = self.check(
+            listenerLimits.limits,
+            about: request,
+            awaiting: names,
+            isLocalCommand: isLocalCommand,
+            now: now
+        )
         for slots in listenerLimits.slots where verdict.rejection == nil {
             if !verdict.slots.acquire(from: slots) { verdict.rejection = RequestRejection(.requestLimit) }
         }
@@ -65,7 +71,11 @@ enum Admission {
                 }
             case .ban(let rule):
                 guard !isLocalCommand, let suspect = rule.candidate(in: request) else { continue }
-                if suspect.isBanned { verdict.rejection = RequestRejection(.banned) } else { verdict.banCandidates.append(suspect) }
+                if suspect.isBanned {
+                    verdict.rejection = RequestRejection(.banned)
+                } else {
+                    verdict.banCandidates.append(suspect)
+                }
             }
         }
         return verdict
@@ -121,7 +131,9 @@ extension ClientConnection {
 
 extension Exchange {
     /// Checks the listener-wide limits.
-    func checkLimits(_ listenerLimits: ListenerRequestLimits, _ raw: UnsafeRawBufferPointer, now: UInt64) -> Admission.Verdict {
+    func checkLimits(_ listenerLimits: ListenerRequestLimits, _ raw: UnsafeRawBufferPointer, now: UInt64)
+        -> Admission.Verdict
+    {
         let (connection, listener) = (self.connection, self.connection.listener)
         // A limit's key may be looked up in a map.
         listener.maps?.budget.reset()

@@ -66,7 +66,8 @@ extension Exchange: PoolWaiter {
     ///
     /// Without a session, it prefers an available backend to which the client has a pinned connection.
     func acquire(from pool: LoopPool, now: UInt64) -> BackendPick {
-        if pool.hasDedicatedConnections, self.session?.stickyBackend == nil, let home = self.connection.pinnedConnections?.backend(in: pool),
+        if pool.hasDedicatedConnections, self.session?.stickyBackend == nil,
+            let home = self.connection.pinnedConnections?.backend(in: pool),
             case .backend(let lease) = pool.acquire(session: home, tried: self.tried, now: now)
         {
             return .backend(lease)
@@ -77,7 +78,7 @@ extension Exchange: PoolWaiter {
         return session.acquire(from: pool, key: self.hashKey, tried: self.tried, now: now)
     }
 
-    /// Acquires a slot for which no request in the queue waits; see ``Session/acquireReserved(from:tried:now:)``.
+    /// Acquires a slot for which no request in the queue waits; see ``SessionAffinity/acquireReserved(from:tried:now:)``.
     func acquireReserved(from pool: LoopPool, now: UInt64) -> Lease? {
         self.session?.acquireReserved(from: pool, tried: self.tried, now: now)
     }

@@ -14,7 +14,8 @@ enum RequestBuffering {
 
     /// Whether the body is read before a backend is picked, for buffering or for routing.
     static func buffersBody(of exchange: Exchange, _ pool: LoopPool) -> Bool {
-        (pool.settings.buffersRequests && !exchange.requestBody.isComplete) || exchange.extras?.bufferedBodyBytes ?? 0 > 0
+        (pool.settings.buffersRequests && !exchange.requestBody.isComplete)
+            || exchange.extras?.bufferedBodyBytes ?? 0 > 0
     }
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.

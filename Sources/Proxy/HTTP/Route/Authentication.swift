@@ -238,7 +238,12 @@ final class SuspendedAuthRequest: SuspendedRequest, @unchecked Sendable {
     /// The pending verification.
     let lookup: Authentication.LookupResult
 
-    init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, route: ProtectedRoute?, lookup: Authentication.LookupResult) {
+    init(
+        _ exchange: Exchange,
+        _ raw: UnsafeRawBufferPointer,
+        route: ProtectedRoute?,
+        lookup: Authentication.LookupResult
+    ) {
         self.route = route
         self.lookup = lookup
         super.init(exchange, raw)

@@ -5,7 +5,9 @@ import Routing
 /// Routing by request body, which is buffered until it is complete or exceeds the inspection limit.
 enum BodyRouting {
     /// Suspends a request whose route depends on its body.
-    static func suspend(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, _ search: RoutingContext) -> RequestDestination {
+    static func suspend(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, _ search: RoutingContext)
+        -> RequestDestination
+    {
         let listener = exchange.connection.listener
         let parser = exchange.parser
         var inspector = RoutingBodyInspector(

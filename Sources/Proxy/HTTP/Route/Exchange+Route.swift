@@ -1,5 +1,5 @@
-import Access
 import ApusConfiguration
+import Auth
 import Backends
 import Balancing
 import HTTPWire
@@ -26,7 +26,12 @@ extension Exchange {
         let pools = self.connection.listener.pools
         if isPreflight { return .response(CORSFilter.preflightResponse) }
         guard let access, let authMethod else { return self.resolveDestination(by: route, to: pools, raw) }
-        let protected = ProtectedRoute(actions: route, access: access, pools: pools, deferredLimits: verdict.deferredLimits)
+        let protected = ProtectedRoute(
+            actions: route,
+            access: access,
+            pools: pools,
+            deferredLimits: verdict.deferredLimits
+        )
         return self.authenticate(for: protected, by: authMethod, token, raw)
     }
 
@@ -44,12 +49,16 @@ extension Exchange {
     /// Returns a static file or else the route's target.
     ///
     /// The route's pool indices refer to `pools`.
-    private func resolveDestination(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
+    private func resolveDestination(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer)
+        -> RequestDestination
+    {
         self.findFile(for: route, among: pools, raw) ?? self.resolveTarget(by: route, to: pools, raw)
     }
 
     /// Returns the destination for the route's target, when no static file matched.
-    func resolveTarget(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
+    func resolveTarget(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer)
+        -> RequestDestination
+    {
         if let rendered = self.extras?.rendered {
             if rendered.isRejected { return .rejection(RequestRejection(.malformedRequest)) }
             if let response = rendered.response { return .response(response) }
@@ -161,7 +170,8 @@ extension Exchange {
         guard let origins = self.connection.listener.settings.cors else { return destination }
         self.extras?.rendered?.responseChanges = nil
         self.write(origins.rules, raw)
-        guard case .unrouted(.noRoute) = destination, origins.appliesToAllRoutes, CORSFilter.isPreflight(self.view(raw)) else {
+        guard case .unrouted(.noRoute) = destination, origins.appliesToAllRoutes, CORSFilter.isPreflight(self.view(raw))
+        else {
             return destination
         }
         return .response(CORSFilter.preflightResponse)

@@ -52,7 +52,7 @@ enum PathNormalization {
 /// State carried over from earlier phases and earlier routing passes.
 struct RoutingContext {
     let body: RequestBodyView
-    /// The routing budget already spent; see ``ScanBudget/used``.
+    /// The routing budget already spent; see ``MatchBudget/used``.
     var cost: Int64 = 0
     /// See ``Admission/Verdict/deferredLimits``.
     var deferredLimits: [RequestLimit] = []

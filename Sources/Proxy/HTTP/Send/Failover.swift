@@ -44,7 +44,9 @@ enum Failover {
     ) -> Step {
         guard let pool = exchange.pool else { return .wait }
         if exchange.machine.isTunnel { return .finish(Tunnel.backendClosed(of: exchange, error: error)) }
-        if exchange.machine.response == .receivingBody { return self.closedDuringResponse(exchange, upstream, error: error) }
+        if exchange.machine.response == .receivingBody {
+            return self.closedDuringResponse(exchange, upstream, error: error)
+        }
         if Tunnel.isHTTP1Fallback(exchange, pool: pool) { return .fail(.notImplemented) }
         if exchange.hasPartialResponse {
             if Hedge.fallBack(exchange, after: .connection(.responseIncomplete), now: now) { return .wait }
@@ -55,11 +57,19 @@ enum Failover {
         }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRejection = error.flatMap { BackendTLSError($0) }?.kind == .alert
-        return self.attemptFailed(exchange, .closed, because: isRejection ? .tlsAlertReceived : nil, pool: pool, now: now)
+        return self.attemptFailed(
+            exchange,
+            .closed,
+            because: isRejection ? .tlsAlertReceived : nil,
+            pool: pool,
+            now: now
+        )
     }
 
     /// Handles a backend close after the response head.
-    private static func closedDuringResponse(_ exchange: Exchange, _ upstream: UpstreamHandler, error: (any Error)?) -> Step {
+    private static func closedDuringResponse(_ exchange: Exchange, _ upstream: UpstreamHandler, error: (any Error)?)
+        -> Step
+    {
         // Unwritten request bytes mean that the backend did not close cleanly.
         let isBroken = error != nil || (exchange.machine.request == .receivingBody && !upstream.isWritable)
         let isWhole = exchange.responseBody.isComplete || (exchange.responseBody.endsByClosing && !isBroken)

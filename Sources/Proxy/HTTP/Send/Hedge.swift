@@ -126,7 +126,8 @@ enum Hedge {
         after failure: BackendFailure,
         now: UInt64
     ) -> Bool {
-        guard let extras = exchange.extras, extras.earlierAttempt?.connection === upstream, let pool = exchange.pool else {
+        guard let extras = exchange.extras, extras.earlierAttempt?.connection === upstream, let pool = exchange.pool
+        else {
             return false
         }
         pool.recordFailure(failure, backend: upstream.backend, of: exchange.requestFingerprint)
@@ -142,7 +143,9 @@ enum Hedge {
     }
 
     /// Returns whether the earlier attempt is within the response timeout, and cancels it if not.
-    private static func isWithinTimeout(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
+    private static func isWithinTimeout(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64)
+        -> Bool
+    {
         guard let sent = extras.earlierAttempt?.sentAt, let backend = extras.earlierAttempt?.backend,
             now &- sent >= RetryHandler.responseTimeout(for: exchange, pool)
         else { return true }

@@ -34,7 +34,9 @@ enum Mirroring {
         )
         if let version = pool.settings.sendProxy {
             copy.proxyHeader = ByteBuffer(
-                bytes: ProxyProtocolHeader(endpoints: UpstreamProxyProtocol.addresses(of: exchange.connection)).bytes(version)
+                bytes: ProxyProtocolHeader(endpoints: UpstreamProxyProtocol.addresses(of: exchange.connection)).bytes(
+                    version
+                )
             )
         }
         copy.usesConnectionAuth = exchange.parser.request.usesConnectionAuth

@@ -28,13 +28,16 @@ enum RequestSender {
             upstream.enqueue(chunk)
         }
         exchange.attempt?.needsFlush = true
-        if let extras = exchange.extras, extras.bufferedBodyBytes > 0 { BodyRouting.releaseBody(extras, of: exchange.worker) }
+        if let extras = exchange.extras, extras.bufferedBodyBytes > 0 {
+            BodyRouting.releaseBody(extras, of: exchange.worker)
+        }
         if bytes.readableBytes > 0 { connection.input.bytes = bytes }
         let length = exchange.requestBody.payloadBytes
         if length > exchange.maxBodySize { return .failed(.bodyTooLarge) }
         switch result {
         case .complete: return .complete
-        case .needsMore: return SlowClientGuard.checkUploadRate(exchange, length, now: now) ? .needsMore : .failed(.bodyTimeout)
+        case .needsMore:
+            return SlowClientGuard.checkUploadRate(exchange, length, now: now) ? .needsMore : .failed(.bodyTimeout)
         case .failed: return .failed(.malformedBody)
         }
     }

@@ -82,7 +82,8 @@ final class QUICAcceptor: @unchecked Sendable {
         let worker = self.dispatcher.worker
         guard !self.isClosed, !worker.isStopped, !self.endpoints.isEmpty else { return }
         self.checkSlots(accepting: !self.sockets.isInherited || self.accepting.shouldAccept(at: worker.now))
-        let advertised = (self.dispatcher.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
+        let advertised =
+            (self.dispatcher.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
         if advertised >= Self.noTrafficWarningThreshold, !self.sockets.hasPackets.load(ordering: .relaxed) {
             self.warnOnce("HTTP/3 is advertised but no packets arrive; allow UDP in firewalls and load balancers")
         }

@@ -28,7 +28,9 @@ extension ClusterSimulation {
             case .healthReports(let member, let healthReports):
                 checker.hear(healthReportsOf: member, by: process)
                 process.health?.hear(healthReports, from: member.name, now: .microseconds(now), using: &random)
-                for healthReport in healthReports { process.healthReports[member, default: [:]][healthReport.key] = healthReport }
+                for healthReport in healthReports {
+                    process.healthReports[member, default: [:]][healthReport.key] = healthReport
+                }
             case .memberGone(let member):
                 checker.hear(goneOf: member, by: process)
                 process.health?.forget(member.name, now: .microseconds(now), using: &random)

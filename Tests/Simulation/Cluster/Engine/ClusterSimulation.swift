@@ -98,7 +98,9 @@ final class ClusterSimulation {
         case .datagram(let datagram, let host): receive(datagram, event, at: hosts[host])
         case .request(let request, let host): receive(request, event, at: hosts[host])
         case .response(let response):
-            guard isAwake(response.requester, event), let mark = response.requester.requests[response.id] else { return }
+            guard isAwake(response.requester, event), let mark = response.requester.requests[response.id] else {
+                return
+            }
             response.requester.requests[response.id] = nil
             takeResponse(response, mark: mark)
         case .requestFailed(let process, let id):

@@ -30,7 +30,11 @@ extension NamedScenario {
             scenario.add(.settle(.start, within: .seconds(8)))
             for host in 6..<9 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(600))))) }
             scenario.add(.settle(.start, within: .seconds(8)), .load(2), .pass(.milliseconds(700)))
-            scenario.add(.settle(.change, within: .seconds(5)), .healthReports(8), .settle(.change, within: .seconds(5)))
+            scenario.add(
+                .settle(.change, within: .seconds(5)),
+                .healthReports(8),
+                .settle(.change, within: .seconds(5))
+            )
             scenario.add(.crash(7), .crash(8), .leave(6), .settle(.crash, within: .seconds(8)))
         },
         NamedScenario(name: "backends that go out of one node's configuration leave no counts behind", seeds: 12) {

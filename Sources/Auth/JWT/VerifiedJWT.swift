@@ -1,0 +1,113 @@
+import Base
+import Cryptography
+import HTTPWire
+
+/// The reason a JWT was rejected.
+///
+/// It includes none of the token's contents.
+package enum JWTError: Error, Sendable, Equatable, CaseIterable {
+    /// The token is not a valid JWT.
+    case malformed
+    /// The token is unsigned or uses an unsupported algorithm.
+    case unsupportedAlgorithm
+    /// The token's key ID is not in the key set.
+    case unknownKey
+    case invalidSignature
+    case expired
+    case notYetValid
+    case wrongIssuer
+    case wrongAudience
+
+    /// A description for logs.
+    package var message: String {
+        switch self {
+        case .malformed: "the token is not a valid JWT"
+        case .unsupportedAlgorithm: "the token's signature algorithm is not supported"
+        case .unknownKey: "the token's key ID is unknown"
+        case .invalidSignature: "the token's signature is invalid"
+        case .expired: "the token has expired"
+        case .notYetValid: "the token is not valid yet"
+        case .wrongIssuer: "the token's issuer does not match"
+        case .wrongAudience: "the token's audience does not match"
+        }
+    }
+}
+
+/// The claims that a token must have.
+package struct JWTValidationRules: Sendable, Equatable {
+    /// Accepted issuers (`iss`); empty for all.
+    package var issuers: [String]
+    /// Accepted audiences (`aud`), of which a token must name one; empty for all.
+    package var audiences: [String]
+    /// The allowed clock skew in seconds.
+    package var leeway: Int
+
+    package init(issuers: [String] = [], audiences: [String] = [], leeway: Int = 0) {
+        self.issuers = issuers
+        self.audiences = audiences
+        self.leeway = leeway
+    }
+}
+
+/// A JSON Web Token with a valid signature and valid claims (RFC 7519).
+package struct VerifiedJWT: Sendable, Equatable {
+    /// The limit on JSON values in the JWT header, which is decoded before the signature is verified.
+    private static let headerValueLimit = 128
+
+    package let claims: Claims
+    /// The expiry time in Unix seconds, if any.
+    package let expiry: Double?
+
+    /// Verifies a token.
+    ///
+    /// - Parameters:
+    ///   - text: The encoded token.
+    ///   - keys: The trusted signing keys.
+    ///   - rules: The required claims.
+    ///   - now: The Unix time in seconds.
+    /// - Throws: The reason the token is rejected.
+    package init(_ text: [UInt8], keys: JWKSet, rules: JWTValidationRules, now: Int) throws(JWTError) {
+        let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+        guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
+            JSONLimits.allow(headerJSON, valueLimit: Self.headerValueLimit), let head = JWTValue.object(headerJSON),
+            let payload = Base64.decode(Array(parts[1]), as: .url),
+            let signature = Base64.decode(Array(parts[2]), as: .url),
+            // Extensions that a recipient must understand (RFC 7515 section 4.1.11); none is supported.
+            head["crit"] == nil
+        else { throw .malformed }
+        guard let algorithm = head["alg"]?.string.flatMap(SignatureAlgorithm.init) else { throw .unsupportedAlgorithm }
+        let name = head["kid"]?.string
+        let candidates = keys.keys.filter { name == nil || $0.name == nil || $0.name == name }
+        guard !candidates.isEmpty else { throw .unknownKey }
+        let signed = Array(text.prefix(parts[0].count + 1 + parts[1].count))
+        let isSigned = candidates.contains { candidate in
+            (candidate.algorithm == nil || candidate.algorithm == algorithm)
+                && candidate.key.isValid(signature, of: signed, by: algorithm)
+        }
+        guard isSigned else { throw .invalidSignature }
+        guard let claims = JWTValue.object(payload) else { throw .malformed }
+        self.claims = Claims(claims)
+        expiry = claims["exp"]?.number
+        try check(rules, now: Double(now))
+    }
+
+    /// Validates the token's lifetime, issuer and audience.
+    package func check(_ rules: JWTValidationRules, now: Double) throws(JWTError) {
+        let leeway = Double(rules.leeway)
+        // A non-numeric expiry counts as expired.
+        if let value = claims["exp"], value.number.map({ $0 + leeway <= now }) ?? true { throw .expired }
+        if let value = claims["nbf"], value.number.map({ $0 - leeway > now }) ?? true { throw .notYetValid }
+        if !rules.issuers.isEmpty, !rules.issuers.contains(claims["iss"]?.string ?? "") { throw .wrongIssuer }
+        if !rules.audiences.isEmpty {
+            let audiences = claims["aud"]?.strings ?? []
+            guard rules.audiences.contains(where: { audiences.contains($0) }) else { throw .wrongAudience }
+        }
+    }
+
+    package func claim(_ path: String) -> JWTValue? { claims[path] }
+
+    /// The token in a value of `ACMEAuthorization`; nil for another scheme.
+    package static func bearer(authorization value: some Collection<UInt8>) -> [UInt8]? {
+        AuthorizationScheme.credentials(of: value, scheme: "bearer")
+    }
+}

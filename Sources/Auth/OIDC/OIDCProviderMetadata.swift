@@ -1,0 +1,146 @@
+package import ApusConfiguration
+import Base
+import Cryptography
+
+/// The reason an OIDC login failed.
+///
+/// It contains no secrets and is safe to log.
+package enum OIDCError: Error, Sendable, Equatable {
+    /// The provider denied the login, or its token is invalid.
+    case rejected(String)
+    /// The provider is unreachable or sent a malformed response.
+    case unavailable(String)
+
+    package var message: String {
+        switch self {
+        case .rejected(let text), .unavailable(let text): text
+        }
+    }
+
+    /// Returns `text` if it looks like an RFC 6749 error code.
+    ///
+    /// Anything else is untrusted and is replaced.
+    package static func sanitizedCode(_ text: String) -> String {
+        text.utf8.count <= 40 && text.utf8.allSatisfy { (97...122).contains($0) || $0 == 95 } ? text : "an error"
+    }
+}
+
+/// A provider's discovery document (OpenID Connect Discovery 1.0), and builders for requests to it.
+package struct OIDCProviderMetadata: Sendable, Equatable {
+    package typealias Pairs = [(name: String, value: String)]
+
+    private let client: Route.OIDC.Client
+    private let authorizationEndpoint: String
+    package let tokenEndpoint: String
+    package let jwksURI: String
+    package let userInfoEndpoint: String?
+    package let revocationEndpoint: String?
+    private let endSessionEndpoint: String?
+    /// Whether authorization responses include `iss` (RFC 9207).
+    private let sendsIssuerParameter: Bool
+    private var usesClientSecretPost: Bool
+
+    package static func discoveryURL(of issuer: String) -> String {
+        (issuer.hasSuffix("/") ? String(issuer.dropLast()) : issuer) + "/.well-known/openid-configuration"
+    }
+
+    package init(document: [UInt8], for client: Route.OIDC.Client) throws(OIDCError) {
+        guard let metadata = JWTValue.object(document), let issuer = metadata["issuer"]?.string else {
+            throw .unavailable("the discovery document is not a JSON object with an issuer")
+        }
+        guard issuer.utf8.elementsEqual(client.issuer.utf8) else {
+            throw .unavailable(
+                "issuer mismatch: set issuer to the provider's \(TextSanitizer.sanitize(issuer, maxBytes: 200))"
+            )
+        }
+        func url(_ name: String) -> String? {
+            // Only a local issuer may use plain HTTP.
+            let schemes = client.issuer.hasPrefix("http://") ? ["https://", "http://"] : ["https://"]
+            guard let text = metadata[name]?.string, schemes.contains(where: text.hasPrefix),
+                text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "#") })
+            else { return nil }
+            return text
+        }
+        guard let authorizationEndpoint = url("authorization_endpoint"), let tokenEndpoint = url("token_endpoint"),
+            let jwksURI = url("jwks_uri")
+        else {
+            throw .unavailable("the discovery document lacks an HTTPS authorization, token or JWKS endpoint")
+        }
+        if let methods = metadata["code_challenge_methods_supported"]?.strings, !methods.contains("S256") {
+            throw .unavailable("the provider does not support PKCE with S256")
+        }
+        (self.client, self.authorizationEndpoint, self.tokenEndpoint, self.jwksURI) = (
+            client, authorizationEndpoint, tokenEndpoint, jwksURI
+        )
+        (userInfoEndpoint, revocationEndpoint, endSessionEndpoint) = (
+            url("userinfo_endpoint"), url("revocation_endpoint"), url("end_session_endpoint")
+        )
+        sendsIssuerParameter = metadata["authorization_response_iss_parameter_supported"] == .bool(true)
+        usesClientSecretPost =
+            metadata["token_endpoint_auth_methods_supported"]?.strings.contains("client_secret_post") == true
+    }
+
+    // MARK: Front channel
+
+    /// The authorization URL to which the user is redirected.
+    package func loginURL(_ attempt: OIDCLoginAttempt, state: String, callback: String) -> String {
+        let challenge = Base64.text(of: SHA256.hash(Array(attempt.verifier.utf8)), as: .url)
+        return Self.url(
+            authorizationEndpoint,
+            [
+                ("response_type", "code"), ("client_id", client.id), ("redirect_uri", callback),
+                ("scope", client.scopes.joined(separator: " ")), ("state", state), ("nonce", attempt.nonce),
+                ("code_challenge", challenge), ("code_challenge_method", "S256"),
+            ]
+        )
+    }
+
+    /// Validates the optional `iss` parameter of an authorization response.
+    package func isValidIssuerParameter(_ issuer: String?) -> Bool {
+        issuer.map { $0 == client.issuer } ?? !sendsIssuerParameter
+    }
+
+    /// The provider's logout URL; nil if it has no end session endpoint.
+    package func logoutURL(idToken: String) -> String? {
+        let pairs = [
+            ("client_id", client.id), ("id_token_hint", idToken),
+            ("post_logout_redirect_uri", client.postLogoutURL ?? ""),
+        ]
+        return endSessionEndpoint.map { Self.url($0, pairs.filter { !$0.1.isEmpty }) }
+    }
+
+    // MARK: Back channel
+
+    /// The headers and body of a POST with client authentication.
+    package func request(_ pairs: Pairs) -> (fields: Pairs, body: [UInt8]) {
+        var (headers, pairs): (Pairs, Pairs) = (
+            [("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json")], pairs
+        )
+        // Providers disagree on escaping the secret in Basic auth, so prefer the body.
+        if let secret = client.secret, !usesClientSecretPost {
+            let login = "\(Self.escaped(client.id)):\(Self.escaped(secret))"
+            headers.append(("Authorization", "Basic \(Base64.text(of: Array(login.utf8)))"))
+        } else {
+            pairs += [("client_id", client.id)] + (client.secret.map { [("client_secret", $0)] } ?? [])
+        }
+        return (headers, Array(Self.form(pairs).utf8))
+    }
+
+    /// A fallback for when the provider rejects the secret in the body; nil if there is no alternative.
+    package var usingClientSecretBasic: Self? {
+        guard usesClientSecretPost, client.secret != nil else { return nil }
+        var other = self
+        other.usesClientSecretPost = false
+        return other
+    }
+
+    private static func url(_ endpoint: String, _ pairs: Pairs) -> String {
+        endpoint + (endpoint.contains("?") ? "&" : "?") + form(pairs)
+    }
+
+    private static func form(_ pairs: Pairs) -> String {
+        pairs.map { "\($0.name)=\(escaped($0.value))" }.joined(separator: "&")
+    }
+
+    private static func escaped(_ text: String) -> String { PercentEncoding.escaped(text.utf8) }
+}

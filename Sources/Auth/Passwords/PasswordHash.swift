@@ -1,0 +1,107 @@
+import Base
+import CCrypt
+import Cryptography
+import HTTPWire
+
+/// The hash of a password in one of the forms that `htpasswd`, `openssl passwd` and crypt(3) write; never logged.
+package struct PasswordHash: Sendable, Hashable {
+    private enum Kind: Hashable {
+        /// A crypt(3) hash: bcrypt, SHA-512, SHA-256, yescrypt, scrypt, MD5 or DES.
+        case system
+        /// `$apr1$`, Apache's own form of MD5.
+        case apache
+        /// LDAP's `{SHA}` and `{SSHA}`.
+        case ldapSHA(digest: [UInt8], salt: [UInt8])
+        /// `{PLAIN}`: the password itself.
+        case plain
+    }
+
+    package let text: String
+    private let kind: Kind
+
+    /// Parses a hash; nil if it is invalid or truncated.
+    package init?(_ text: String) {
+        guard text.utf8.allSatisfy({ $0 > 0x20 && $0 != 0x7F }), let kind = Self.kind(of: text) else { return nil }
+        self.text = text
+        self.kind = kind
+    }
+
+    private static func kind(of text: String) -> Kind? {
+        if text.hasPrefix("{PLAIN}") { return .plain }
+        for (scheme, isSalted) in [("{SHA}", false), ("{SSHA}", true)] where text.hasPrefix(scheme) {
+            guard let bytes = Base64.decode(Array(text.utf8.dropFirst(scheme.utf8.count))),
+                isSalted ? bytes.count > SHA1.byteCount : bytes.count == SHA1.byteCount
+            else { return nil }
+            return .ldapSHA(
+                digest: Array(bytes.prefix(SHA1.byteCount)),
+                salt: Array(bytes.dropFirst(SHA1.byteCount))
+            )
+        }
+        if text.hasPrefix(ApacheMD5Hash.magic) { return ApacheMD5Hash.isWellFormed(text) ? .apache : nil }
+        return isCompleteCryptHash(text) ? .system : nil
+    }
+
+    /// Whether `text` is a complete crypt(3) hash.
+    ///
+    /// A truncated one would silently reject every password.
+    private static func isCompleteCryptHash(_ text: String) -> Bool {
+        // Count the characters after the last `$`. DES hashes have no `$`.
+        let digits = text.utf8.reversed().prefix { $0 != UInt8(ascii: "$") }.count
+        for (scheme, length) in [("$2a$", 53), ("$2b$", 53), ("$2x$", 53), ("$2y$", 53), ("$1$", 22), ("$5$", 43)]
+        where text.hasPrefix(scheme) {
+            return digits == length
+        }
+        if text.hasPrefix("$6$") { return digits == 86 }
+        if text.hasPrefix("$y$") || text.hasPrefix("$gy$") || text.hasPrefix("$7$") { return digits >= 43 }
+        return text.utf8.count == 13 && text.utf8.allSatisfy { ApacheMD5Hash.alphabet.contains($0) }
+    }
+
+    /// Whether a password has this hash; depending on the kind of hash this may take a second.
+    package func matches(_ password: [UInt8]) -> Bool {
+        // C functions would truncate the password at a NUL.
+        guard !password.contains(0) else { return false }
+        switch kind {
+        case .system: return constantTimeEqual(Self.systemHash(password, setting: text), Array(text.utf8))
+        case .apache: return constantTimeEqual(ApacheMD5Hash.make(password, as: text), Array(text.utf8))
+        case .ldapSHA(let digest, let salt): return constantTimeEqual(SHA1.hash(password + salt), digest)
+        case .plain:
+            return constantTimeEqual(
+                SHA256.hash(password),
+                SHA256.hash(Array(text.utf8.dropFirst("{PLAIN}".utf8.count)))
+            )
+        }
+    }
+
+    /// The number of random bytes that a new hash needs.
+    package static let saltSize = 16
+
+    /// Creates a bcrypt hash, like `htpasswd -B`.
+    ///
+    /// - Parameters:
+    ///   - password: At most 72 bytes; bcrypt ignores the rest.
+    ///   - cost: The work factor. Each increment doubles the time.
+    ///   - random: ``saltSize`` random bytes.
+    /// - Returns: Nil if the cost is not in 4...31.
+    package static func make(_ password: [UInt8], cost: Int, random: [UInt8]) -> PasswordHash? {
+        guard (4...31).contains(cost), random.count == saltSize else { return nil }
+        var setting = [CChar](repeating: 0, count: 192)
+        let bytes = random.map { CChar(truncatingIfNeeded: $0) }
+        guard crypt_gensalt_rn("$2y$", UInt(cost), bytes, CInt(bytes.count), &setting, CInt(setting.count)) != nil
+        else { return nil }
+        let text = String(decoding: setting.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        return PasswordHash(String(decoding: systemHash(password, setting: text), as: UTF8.self))
+    }
+
+    /// The hash that crypt(3) computes; empty when it fails.
+    private static func systemHash(_ password: [UInt8], setting: String) -> [UInt8] {
+        var phrase = password.map { CChar(truncatingIfNeeded: $0) } + [0]
+        var hash = [CChar](repeating: 0, count: 384)
+        let length = apus_crypt(phrase, setting, &hash, CInt(hash.count))
+        for index in phrase.indices { phrase[index] = 0 }
+        return hash.prefix(Int(length)).map { UInt8(truncatingIfNeeded: $0) }
+    }
+
+    package static func == (left: PasswordHash, right: PasswordHash) -> Bool { left.text == right.text }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(text) }
+}

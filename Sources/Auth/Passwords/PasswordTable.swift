@@ -1,0 +1,123 @@
+import Base
+
+/// User names and password hashes, as in an `htpasswd` file.
+package struct PasswordTable: Sendable, Equatable {
+    /// An error in a password file.
+    package struct ParseError: Error, Equatable {
+        /// The 1-based line number.
+        package let line: Int
+        /// The problem and its remedy.
+        ///
+        /// Contains no secrets.
+        package let message: String
+    }
+
+    /// The result of checking credentials.
+    package enum CheckResult: Sendable, Equatable {
+        /// The password is correct.
+        case valid
+        case wrongPassword
+        case unknownUser
+    }
+
+    private var hashes: [String: PasswordHash] = [:]
+    /// Checked for unknown users, so that timing does not reveal which users exist.
+    private var decoyHash: PasswordHash?
+
+    package init() {}
+
+    /// Parses one `NAME:HASH` per line.
+    ///
+    /// A second `:` ends the hash, and `#` starts a comment.
+    package init(file bytes: [UInt8]) throws(ParseError) {
+        var lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)[...]
+        // Editors on Windows write a byte order mark.
+        if let first = lines.first, first.starts(with: [0xEF, 0xBB, 0xBF]) { lines[0] = first.dropFirst(3) }
+        for (number, bytes) in lines.enumerated() {
+            let line = bytes.last == UInt8(ascii: "\r") ? bytes.dropLast() : bytes
+            guard let first = line.first(where: { $0 != UInt8(ascii: " ") }), first != UInt8(ascii: "#") else {
+                continue
+            }
+            let parts = line.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
+            guard parts.count > 1, !parts[0].isEmpty else {
+                throw ParseError(line: number + 1, message: "must be NAME:HASH, as htpasswd and apus passwd write it")
+            }
+            let name = String(decoding: parts[0], as: UTF8.self)
+            guard let hash = PasswordHash(String(decoding: parts[1], as: UTF8.self)) else {
+                throw ParseError(
+                    line: number + 1,
+                    message: "invalid password hash for user \(name.prefix(64).debugDescription); "
+                        + "regenerate it with apus passwd or htpasswd -B"
+                )
+            }
+            add(name, hash)
+        }
+    }
+
+    /// Adds a user.
+    ///
+    /// An existing user keeps their password.
+    package mutating func add(_ name: String, _ hash: PasswordHash) {
+        if hashes[name] == nil { hashes[name] = hash }
+        decoyHash = decoyHash ?? hash
+    }
+
+    /// Merges two tables.
+    ///
+    /// For duplicate users, this table wins.
+    package func joined(with others: PasswordTable) -> PasswordTable {
+        var all = self
+        for (name, hash) in others.hashes { all.add(name, hash) }
+        return all
+    }
+
+    package var count: Int { hashes.count }
+
+    /// The user's hash, if the user exists.
+    package func hash(of name: String) -> PasswordHash? { hashes[name] }
+
+    /// Checks a password.
+    ///
+    /// This can be slow, depending on the hash algorithm.
+    package func check(_ credentials: BasicCredentials) -> CheckResult {
+        guard let hash = hashes[credentials.user] else {
+            _ = decoyHash?.matches(credentials.password)
+            return .unknownUser
+        }
+        return hash.matches(credentials.password) ? .valid : .wrongPassword
+    }
+}
+
+/// HTTP Basic credentials (RFC 7617).
+///
+/// Never logged.
+package struct BasicCredentials: Sendable, Equatable {
+    package let user: String
+    package let password: [UInt8]
+
+    /// Parses an `ACMEAuthorization` value; nil if it is invalid or uses another scheme.
+    package init?(authorization value: some Collection<UInt8>) {
+        guard let text = AuthorizationScheme.credentials(of: value, scheme: "basic"), let bytes = Base64.decode(text),
+            let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
+        else { return nil }
+        user = String(decoding: bytes[..<colon], as: UTF8.self)
+        password = Array(bytes[(colon + 1)...])
+    }
+
+    package init(user: String, password: [UInt8]) {
+        self.user = user
+        self.password = password
+    }
+}
+
+/// The scheme that begins a value of `ACMEAuthorization` (RFC 9110 section 11.4).
+enum AuthorizationScheme {
+    /// The credentials after the lowercase `scheme`; nil if the value uses another scheme.
+    static func credentials(of value: some Collection<UInt8>, scheme: String) -> [UInt8]? {
+        let name = value.prefix(scheme.utf8.count)
+        guard name.map({ $0 | 0x20 }) == Array(scheme.utf8) else { return nil }
+        let rest = value.dropFirst(name.count)
+        guard rest.first == UInt8(ascii: " ") else { return nil }
+        return Array(rest.drop { $0 == UInt8(ascii: " ") })
+    }
+}

@@ -1,0 +1,330 @@
+package import ApusConfiguration
+import Balancing
+package import Gossip
+import Health
+package import Logging
+import NIOConcurrencyHelpers
+package import NIOCore
+package import Routing
+
+/// Connects the data plane to the cluster: routes members' reports to the pools and collects this node's reports.
+///
+/// Confined to the control event loop, on which the cluster runs too.
+package final class ClusterBridge: @unchecked Sendable {
+    /// The interval between updates of the backends' traffic shares.
+    ///
+    /// In simulations it is as good as 5 ms at a quarter of the cost.
+    private static let refreshInterval = TimeAmount.milliseconds(20)
+    /// The refresh interval without traffic.
+    ///
+    /// Wakeups are most of an idle node's CPU cost.
+    private static let idleInterval = TimeAmount.milliseconds(100)
+    /// The time within which a member reports all of its load, allowing for a lost packet.
+    ///
+    /// A partial report counts as fresh.
+    private static let fullReportInterval = Duration.seconds(2)
+    /// The interval between evaluations of request outcomes.
+    private static let reviewInterval = Duration.milliseconds(250)
+    /// The maximum number of rate limit buckets per report, which fills most of a packet.
+    private static let reportedBucketsMax = 64
+    /// The maximum number of per-client connection counts reported to members.
+    private static let reportedClientsMax = 16_384
+
+    private let siblingTable: NIOLockedValueBox<SiblingTable>
+    /// The state shared by the acceptors of shared listening sockets.
+    package let accepting: SharedAcceptState
+    private let buckets: TokenBucketTable
+    private let clients: ClientConnectionCounts
+    private let logger: Logger
+    private var supervisors: [PoolSupervisor] = []
+    private var poolIndexByBackend: [BackendKey: Int] = [:]
+    private var pools: [PoolKey: Int] = [:]
+    /// In the order of ``supervisors``.
+    private var reported = PoolLoadTable()
+    private var healthCheckedPools: [PoolSupervisor] = []
+    private var liveMembers: [ClusterView.Member] = []
+    /// Operator overrides of backends, by pool name.
+    private var overrides: [String: [BackendOverride]] = [:]
+    /// Members whose own health checks or network appear to be broken.
+    private var faultyMembers: Set<String> = []
+    /// When each member's current reporting cycle began.
+    private var fullReportStart: [MemberIdentity: Duration] = [:]
+    private var reviewAt = Duration.zero
+    private var timer: Scheduled<Void>?
+
+    package init(
+        gossipInterval: Duration,
+        buckets: TokenBucketTable,
+        clients: ClientConnectionCounts = ClientConnectionCounts(),
+        logger: Logger
+    ) {
+        self.buckets = buckets
+        self.clients = clients
+        self.logger = logger
+        let table = SiblingTable(interval: gossipInterval)
+        self.accepting = SharedAcceptState(reportLifetime: table.reportLifetime)
+        self.siblingTable = NIOLockedValueBox(table)
+    }
+
+    /// The other instances on this host; thread-safe.
+    package var siblings: [Sibling] {
+        let now = PoolSupervisor.now
+        return self.siblingTable.withLockedValue { $0.siblings(at: now) }
+    }
+
+    /// Starts refreshing the traffic shares periodically.
+    package func start(on eventLoop: any EventLoop) { self.scheduleRefresh(on: eventLoop, after: Self.refreshInterval) }
+
+    private func scheduleRefresh(on eventLoop: any EventLoop, after delay: TimeAmount) {
+        let bridge = NIOLoopBound(self, eventLoop: eventLoop)
+        self.timer = eventLoop.scheduleTask(in: delay) {
+            let isBusy = bridge.value.refresh()
+            bridge.value.scheduleRefresh(on: eventLoop, after: isBusy ? Self.refreshInterval : Self.idleInterval)
+        }
+    }
+
+    /// Stops refreshing the traffic shares.
+    package func stop() {
+        self.timer?.cancel()
+        self.timer = nil
+    }
+
+    /// Sets the pools at startup or after a reload, and applies the current cluster state to them.
+    package func setPools(_ patch: ListPatch<PoolSupervisor>) {
+        let (displaced, coming) = (patch.displaced(in: self.supervisors), patch.changes.map(\.element))
+        let before = Dictionary(displaced.map { ($0.shared.settings.name, $0) }) { first, _ in first }
+        patch.apply(to: &self.supervisors)
+        self.reported.set(patch)
+        if (displaced + coming).contains(where: { $0.shared.pool.healthCheck != nil }) {
+            self.healthCheckedPools = self.supervisors.filter { $0.shared.pool.healthCheck != nil }
+        }
+        for supervisor in displaced {
+            self.pools[ClusterKeys.pool(supervisor.shared.settings.name)] = nil
+            for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = nil }
+        }
+        for (pool, supervisor) in patch.changes {
+            self.pools[self.reported.pools[pool].key] = pool
+            for key in supervisor.backendList.keys { self.poolIndexByBackend[key] = pool }
+        }
+        for supervisor in coming {
+            let old = before[supervisor.shared.settings.name]
+            // An existing supervisor already has the members and the overrides.
+            guard old !== supervisor else { continue }
+            if !self.liveMembers.isEmpty { supervisor.apply(self.liveMembers) }
+            supervisor.setFaultyMembers(self.faultyMembers)
+            if let old { supervisor.receiveReports(to: old) }
+            self.applyOverrides(to: supervisor)
+        }
+    }
+
+    /// Replaces a pool's backends and applies the cluster state to them.
+    ///
+    /// The cost is proportional to the size of this pool alone.
+    package func change(_ supervisor: PoolSupervisor, to backends: [ApusConfiguration.Pool.Backend]) {
+        let before = supervisor.backendList
+        supervisor.change(to: backends) { self.overrides(about: $0, of: supervisor.shared.settings.name) }
+        // A pool added by a reload gets its keys in ``setPools(_:)``.
+        guard let pool = self.pools[ClusterKeys.pool(supervisor.shared.settings.name)],
+            self.supervisors[pool] === supervisor
+        else { return }
+        let backendList = supervisor.backendList
+        for index in backendList.removedIndices(from: before) { self.poolIndexByBackend[before.keys[index]] = nil }
+        for (key, former) in zip(backendList.keys, backendList.previousIndices) where former == nil {
+            self.poolIndexByBackend[key] = pool
+        }
+    }
+
+    /// The indices of the pool and the backend that a member reports about; nil when this node does not have it.
+    private func indices(of key: BackendKey) -> (pool: Int, backend: Int)? {
+        guard let pool = self.poolIndexByBackend[key] else { return nil }
+        return self.supervisors[pool].backendList.index(of: key).map { (pool, $0) }
+    }
+
+    // MARK: Reports from members
+
+    package func apply(_ view: ClusterView) {
+        let liveMembers = view.live
+        if liveMembers != self.liveMembers {
+            self.liveMembers = liveMembers
+            self.clients.share(among: max(1, liveMembers.count))
+            for supervisor in self.supervisors { supervisor.apply(liveMembers) }
+        }
+        self.changeSiblings { $0.apply(view, at: $1) }
+        self.apply(view.overrides)
+    }
+
+    package func apply(_ overrides: [BackendOverride]) {
+        let before = self.overrides
+        self.overrides = Dictionary(grouping: overrides, by: \.subject.pool)
+        for supervisor in self.supervisors {
+            let name = supervisor.shared.settings.name
+            if before[name] != self.overrides[name] { self.applyOverrides(to: supervisor) }
+        }
+    }
+
+    private func applyOverrides(to supervisor: PoolSupervisor) {
+        supervisor.apply(self.overrides(about: supervisor.backendList, of: supervisor.shared.settings.name))
+    }
+
+    /// Returns the overrides for each backend of a pool, or nil if there are none.
+    ///
+    /// An override that names a backend takes precedence over one that names its configuration entry.
+    private func overrides(about backendList: PoolBackendList, of pool: String) -> [BackendOverrides]? {
+        var byBackend: [String: BackendOverrides] = [:]
+        for backendOverride in self.overrides[pool] ?? [] {
+            switch backendOverride.subject.property {
+            case .weight:
+                byBackend[backendOverride.subject.backend, default: BackendOverrides()].weight = backendOverride
+            case .drain: byBackend[backendOverride.subject.backend, default: BackendOverrides()].drain = backendOverride
+            // Discovery applies presence overrides to the backend list.
+            case .presence: break
+            }
+        }
+        guard !byBackend.isEmpty else { return nil }
+        return backendList.configured.map { backend in
+            let own = byBackend[backend.name] ?? BackendOverrides()
+            let entry = backend.entry.flatMap { byBackend[$0] }
+            return BackendOverrides(weight: own.weight ?? entry?.weight, drain: own.drain ?? entry?.drain)
+        }
+    }
+
+    package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
+        self.changeSiblings { table, _ in table.receive(report.accepted, from: member, at: time) }
+        for use in report.bucketUses { self.charge(use) }
+        self.clients.receive(report.clientCounts.map { ClientConnectionCounts.Report($0) }, from: member.name)
+        var counts: [Int: [WaterFilling.Report.Count]] = [:]
+        // Skip zero counts of idle pools: every pool gets a report below, once per `fullReportInterval`.
+        for count in report.counts {
+            guard let pool = self.poolIndexByBackend[count.key], count.inFlight > 0 || !self.reported.isIdle(pool),
+                let backend = self.supervisors[pool].backendList.index(of: count.key)
+            else { continue }
+            counts[pool, default: []].append(.init(backend: backend, inFlight: Int(count.inFlight)))
+        }
+        var rates: [Int: Double] = [:]
+        for rate in report.rates {
+            guard let pool = self.pools[rate.key], rate.milliPerSecond > 0 || !self.reported.isIdle(pool) else {
+                continue
+            }
+            rates[pool] = Double(rate.milliPerSecond) / 1_000
+        }
+        let since = self.fullReportStart[member] ?? time
+        self.fullReportStart[member] = since
+        // If a full cycle did not mention a pool, the member has no load there or does not have the pool.
+        let isWhole = time - since >= Self.fullReportInterval
+        if isWhole { self.fullReportStart[member] = time }
+        for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
+            let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
+            if report.hasLoad { self.reported.wake(pool) }
+            self.supervisors[pool].receive(report, from: member.name, at: time)
+        }
+    }
+
+    private func charge(_ use: LoadReport.BucketUse) {
+        let (nanoseconds, isTooMuch) = use.microseconds.multipliedReportingOverflow(by: 1_000)
+        let now = NIODeadline.now().uptimeNanoseconds
+        self.buckets.charge(isTooMuch ? .max : nanoseconds, key: use.key.rawValue, now: now)
+    }
+
+    /// Applies a member's health check results.
+    package func receive(_ healthReports: [HealthReport], from member: MemberIdentity) {
+        var changed: Set<Int> = []
+        var concerned: Set<Int> = []
+        for healthReport in healthReports {
+            guard let (pool, backend) = self.indices(of: healthReport.key) else { continue }
+            concerned.insert(pool)
+            let observation = ClusterHealthState.Observation(
+                isUp: healthReport.isUp,
+                streak: Int(healthReport.streak),
+                age: .milliseconds(Int64(healthReport.ageMilliseconds)),
+                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
+            )
+            if self.supervisors[pool].receive(observation, about: backend, from: member.name) { changed.insert(pool) }
+        }
+        for pool in concerned where changed.contains(pool) || self.supervisors[pool].isRampStale {
+            self.supervisors[pool].updateSoon(isUrgent: true)
+        }
+    }
+
+    /// Discards the state of a member that died, left or restarted.
+    package func forget(_ member: MemberIdentity) {
+        self.fullReportStart[member] = nil
+        self.clients.forget(member.name)
+        for supervisor in self.supervisors { supervisor.forget(member.name) }
+    }
+
+    // MARK: Reports to members
+
+    package func load(at time: Duration) -> LoadReport {
+        var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.reportedAcceptCount)
+        self.changeSiblings { table, _ in table.report(load.accepted, at: time) }
+        self.reported.read(self.supervisors, at: time)
+        (load.counts, load.rates) = (self.reported.counts, self.reported.rates)
+        for count in load.counts { load.inFlight &+= count.inFlight }
+        let now = NIODeadline.now().uptimeNanoseconds
+        for (key, nanoseconds) in self.buckets.takeUnreported(atMost: Self.reportedBucketsMax, now: now) {
+            load.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: nanoseconds / 1_000))
+        }
+        load.clientCounts = self.clients.reports(atMost: Self.reportedClientsMax).map { LoadReport.ClientCount($0) }
+        return load
+    }
+
+    package func healthReports(at time: Duration) -> [HealthReport] {
+        self.healthCheckedPools.flatMap { supervisor in
+            supervisor.backends.compactMap { backend in
+                guard let observation = backend.verdict?.localObservation(now: time) else { return nil }
+                return HealthReport(
+                    key: backend.shared.key,
+                    isUp: observation.isUp,
+                    streak: UInt16(clamping: observation.streak),
+                    ageMilliseconds: UInt32(clamping: observation.age.nanoseconds / 1_000_000),
+                    upForMilliseconds: observation.upFor.map { UInt32(clamping: $0.nanoseconds / 1_000_000) }
+                )
+            }
+        }
+    }
+
+    private func changeSiblings(_ change: (inout SiblingTable, Duration) -> Void) {
+        let now = PoolSupervisor.now
+        let part = self.siblingTable.withLockedValue { table in
+            change(&table, now)
+            return table.role(at: now)
+        }
+        self.accepting.publish(part, at: NIODeadline.now().uptimeNanoseconds)
+    }
+
+    /// Marks members as faulty if they report backends as down that are up for this node.
+    private func reviewMembers() {
+        var members = FaultyMemberDetector()
+        for supervisor in self.healthCheckedPools {
+            for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.count(verdict) }
+        }
+        let faultyMembers = members.names
+        guard faultyMembers != self.faultyMembers else { return }
+        for name in faultyMembers.subtracting(self.faultyMembers).sorted() {
+            self.logger.warning(
+                "member reports most healthy backends as down; check its health checks and network",
+                metadata: ["member": "\(name)"]
+            )
+        }
+        self.faultyMembers = faultyMembers
+        for supervisor in self.supervisors { supervisor.setFaultyMembers(faultyMembers) }
+    }
+
+    /// Updates the traffic shares and returns whether any pool has load.
+    private func refresh() -> Bool {
+        let now = PoolSupervisor.now
+        var isBusy = false
+        let active = self.supervisors.indices.filter { !self.reported.isIdle($0) }.map { self.supervisors[$0] }
+        // A single node has no load to coordinate.
+        if self.liveMembers.count > 1 {
+            for supervisor in active { isBusy = supervisor.refresh(at: now) || isBusy }
+        }
+        if now >= self.reviewAt {
+            self.reviewAt = max(self.reviewAt + Self.reviewInterval, now)
+            for supervisor in active { supervisor.updateSuccessRates() }
+            // Without other members, skip the scan of every backend's health reports.
+            if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.reviewMembers() }
+        }
+        return isBusy
+    }
+}

@@ -1,0 +1,95 @@
+import EventLoops
+import Glibc
+package import NIOCore
+
+/// Tries a backend's addresses in order until one accepts the connection.
+///
+/// The addresses share the connect timeout, so that an unresponsive one leaves time for the next.
+package struct AddressFailover {
+    /// The next step after a connect failure.
+    package enum Step {
+        case next(AddressFailover)
+        /// No address is left to try, and the connection fails with this error.
+        case exhausted(any Error)
+    }
+
+    /// The maximum number of addresses per connection.
+    ///
+    /// The next connection starts with the untried ones.
+    package static let addressesMax = 4
+
+    package let address: SocketAddress
+    /// The connect timeout for `address`, in nanoseconds.
+    package let timeout: UInt64
+    /// The deadline for all addresses together, and for the handshake with the one that accepts.
+    package let deadline: UInt64
+    private let backend: SharedBackend
+    /// A port to use instead of the backend's, if any.
+    private let port: Int?
+    /// The addresses not yet tried.
+    private let remaining: ArraySlice<SocketAddress>
+    /// The error of the first failed address.
+    private let firstError: (any Error)?
+
+    /// Starts with the backend's preferred address, or returns nil if it has none.
+    ///
+    /// - Parameters:
+    ///   - backend: The backend to connect to.
+    ///   - port: A port to use instead of the backend's, if any.
+    ///   - timeout: The total for all addresses, in nanoseconds.
+    ///   - now: The monotonic time in nanoseconds.
+    package init?(
+        _ backend: SharedBackend,
+        port: Int? = nil,
+        timeout: UInt64,
+        now: UInt64 = NIODeadline.now().uptimeNanoseconds
+    ) {
+        let addresses = backend.addresses.prefix(Self.addressesMax)
+        self.init(backend, port, addresses, deadline: now &+ timeout, now: now, firstError: nil)
+    }
+
+    private init?(
+        _ backend: SharedBackend,
+        _ port: Int?,
+        _ addresses: ArraySlice<SocketAddress>,
+        deadline: UInt64,
+        now: UInt64,
+        firstError: (any Error)?
+    ) {
+        guard var address = addresses.first, now < deadline else { return nil }
+        if let port, address.port != nil { address.port = port }
+        self.address = address
+        self.timeout = (deadline - now) / UInt64(addresses.count)
+        self.backend = backend
+        self.port = port
+        self.remaining = addresses.dropFirst()
+        self.deadline = deadline
+        self.firstError = firstError
+        if port == nil { backend.use(address) }
+    }
+
+    /// Whether no other address is left.
+    var isLast: Bool { self.remaining.isEmpty }
+
+    /// Records a connect failure and returns the next step.
+    package func failed(_ error: any Error, now: UInt64 = NIODeadline.now().uptimeNanoseconds) -> Step {
+        let code = (error as? IOError)?.errnoCode
+        // Local resource exhaustion says nothing about the address.
+        if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .exhausted(error) }
+        // A different port belongs to a different server.
+        if self.port == nil { self.backend.failed(at: self.address) }
+        // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
+        let firstError = self.firstError ?? (code == EADDRNOTAVAIL ? nil : error)
+        let rest = AddressFailover(
+            self.backend,
+            self.port,
+            self.remaining,
+            deadline: self.deadline,
+            now: now,
+            firstError: firstError
+        )
+        if let rest { return .next(rest) }
+        self.backend.reportUnreachable(now: now)
+        return .exhausted(firstError ?? error)
+    }
+}

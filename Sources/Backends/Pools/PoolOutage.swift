@@ -1,0 +1,43 @@
+import Synchronization
+
+/// Tracks a period in which no backend of a pool is reachable.
+///
+/// Shared by all event loops.
+///
+/// Times are monotonic nanoseconds.
+package final class PoolOutage: Sendable {
+    /// The time allowed for a backend restart.
+    ///
+    /// Requests that arrive later in an outage do not wait.
+    private static let restartTime: UInt64 = 10_000_000_000
+
+    /// 0 while there is no outage.
+    private let startedAt = Atomic<UInt64>(0)
+    private let count = Atomic<Int>(0)
+
+    /// The number of requests waiting for the outage to end.
+    package var waiting: Int { self.count.load(ordering: .relaxed) }
+
+    /// Starts an outage unless one is in progress.
+    package func begin(now: UInt64) {
+        _ = self.startedAt.compareExchange(expected: 0, desired: max(1, now), ordering: .relaxed)
+    }
+
+    /// Ends the outage because a backend is reachable.
+    package func end() {
+        if self.startedAt.load(ordering: .relaxed) != 0 { self.startedAt.store(0, ordering: .relaxed) }
+    }
+
+    /// Whether the outage is recent enough to be a backend restart.
+    package func isRecent(now: UInt64) -> Bool { now < self.startedAt.load(ordering: .relaxed) &+ Self.restartTime }
+
+    /// Counts a waiting request; returns false if that would exceed `limit`.
+    package func enter(limit: Int) -> Bool {
+        guard self.count.wrappingAdd(1, ordering: .relaxed).newValue > limit else { return true }
+        self.leave()
+        return false
+    }
+
+    /// Records that a request has stopped waiting.
+    package func leave() { self.count.wrappingSubtract(1, ordering: .relaxed) }
+}

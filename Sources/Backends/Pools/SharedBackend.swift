@@ -1,0 +1,130 @@
+package import ApusConfiguration
+package import Balancing
+import Gossip
+package import Health
+import NIOConcurrencyHelpers
+package import NIOCore
+import Synchronization
+
+/// Called after a connect failure so that the backend's host name can be resolved again.
+///
+/// Must not block.
+///
+/// A nil backend stands for all backends of the pool whose host names have no address.
+package typealias ConnectFailureHandler = @Sendable (_ pool: String, _ backend: String?) -> Void
+
+/// The state of one backend that all event loops share: its counters and addresses.
+///
+/// It survives every change that preserves the backend's name and address.
+package final class SharedBackend: Sendable {
+    /// The minimum interval between connect failure reports, in nanoseconds.
+    private static let reportInterval: UInt64 = 1_000_000_000
+    /// Nanoseconds for which keep-alive is disabled for a backend that serves one connection at a time.
+    private static let keepAliveSuspension: UInt64 = 600_000_000_000
+
+    package let name: String
+    /// The configured address.
+    package let endpoint: Endpoint
+    /// The key that identifies the backend in gossip.
+    let key: BackendKey
+    /// Exact number of exchanges in flight on this node.
+    package let load = BackendLoad()
+    /// Consecutive failures in live traffic.
+    package let streak = FailureStreak()
+    /// Requests without a complete response since the last health check; counted even if passive health is off.
+    private let failedRequests = Atomic<Int>(0)
+    /// When keep-alive is enabled again, in monotonic nanoseconds.
+    let keepAliveResumesAt = Atomic<UInt64>(0)
+    private let pool: String
+    /// The address of a backend without a host name.
+    ///
+    /// It never changes, so reading it needs no lock.
+    private let staticAddresses: [SocketAddress]?
+    /// The resolved addresses, or nil for a backend without a host name.
+    private let resolvedAddresses: NIOLockedValueBox<BackendAddresses>?
+    private let onConnectFailure: ConnectFailureHandler
+    /// The earliest time of the next connect failure report, in monotonic nanoseconds.
+    private let nextReportAt = Atomic<UInt64>(0)
+
+    /// `onConnectFailure` is called at most once a second.
+    init(
+        _ backend: ApusConfiguration.Pool.Backend,
+        pool: String = "",
+        onConnectFailure: @escaping ConnectFailureHandler = { _, _ in }
+    ) {
+        self.name = backend.name
+        self.endpoint = backend.address
+        self.key = ClusterKeys.backend(backend.name, of: pool)
+        self.pool = pool
+        self.onConnectFailure = onConnectFailure
+        let addresses = Self.addresses(of: backend)
+        self.staticAddresses = if case .host = backend.address { nil } else { addresses }
+        self.resolvedAddresses = self.staticAddresses == nil ? NIOLockedValueBox(BackendAddresses(addresses)) : nil
+    }
+
+    /// Counts a failure for ``takeFailedRequests()``, unless the backend sent a valid response.
+    package func requestFailed(_ failure: BackendFailure) {
+        if case .status = failure { return }
+        self.failedRequests.wrappingAdd(1, ordering: .relaxed)
+    }
+
+    /// Returns the number of failed requests since the previous call.
+    func takeFailedRequests() -> Int { self.failedRequests.exchange(0, ordering: .relaxed) }
+
+    /// Temporarily disables keep-alive, because an idle connection blocks a backend that serves one at a time.
+    func suspendKeepAlive(now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
+        self.keepAliveResumesAt.store(now &+ Self.keepAliveSuspension, ordering: .relaxed)
+    }
+
+    /// Whether idle connections may be pooled.
+    package func allowsKeepAlive(now: UInt64) -> Bool { self.keepAliveResumesAt.load(ordering: .relaxed) <= now }
+
+    /// The addresses in order of preference, or none while the host name does not resolve.
+    ///
+    /// Read only when a connection is opened.
+    package var addresses: [SocketAddress] {
+        self.staticAddresses ?? self.resolvedAddresses?.withLockedValue { $0.inOrder } ?? []
+    }
+
+    /// Updates the resolved addresses.
+    ///
+    /// - Returns: Whether an address in use was removed.
+    func setAddresses(of backend: ApusConfiguration.Pool.Backend) -> Bool {
+        guard let resolvedAddresses = self.resolvedAddresses else { return false }
+        let addresses = Self.addresses(of: backend)
+        return resolvedAddresses.withLockedValue { $0.change(to: addresses) }
+    }
+
+    /// Records a connect failure, so that new connections try another address first.
+    package func failed(at address: SocketAddress) { self.resolvedAddresses?.withLockedValue { $0.failed(address) } }
+
+    /// Reports that no address could be reached.
+    ///
+    /// Only backends with a host name are reported.
+    package func reportUnreachable(now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
+        guard case .host = self.endpoint else { return }
+        let next = self.nextReportAt.load(ordering: .relaxed)
+        let later = now &+ Self.reportInterval
+        guard now >= next,
+            self.nextReportAt.compareExchange(expected: next, desired: later, ordering: .relaxed).exchanged
+        else { return }
+        self.onConnectFailure(self.pool, self.name)
+    }
+
+    /// Records that a connection is being opened to `address`.
+    package func use(_ address: SocketAddress) { self.resolvedAddresses?.withLockedValue { $0.use(address) } }
+
+    /// Whether `address` is still one of the backend's addresses.
+    package func isResolved(at address: SocketAddress) -> Bool { self.addresses.contains(address) }
+
+    private static func addresses(of backend: ApusConfiguration.Pool.Backend) -> [SocketAddress] {
+        let endpoints = if case .host = backend.address { backend.resolved } else { [backend.address] }
+        return endpoints.compactMap { endpoint in
+            switch endpoint {
+            case .ip(let host, let port): try? SocketAddress(ipAddress: host, port: port)
+            case .unix(let path): try? SocketAddress(unixDomainSocketPath: path)
+            case .host: nil
+            }
+        }
+    }
+}

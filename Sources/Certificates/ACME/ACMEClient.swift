@@ -1,0 +1,139 @@
+import ApusConfiguration
+import NIOCore
+import NIOPosix
+
+/// Sends the requests of ``ACMEOrderMachine`` to an ACME server over HTTPS.
+struct ACMEClient: Sendable {
+    /// The maximum response size in bytes.
+    ///
+    /// A certificate chain needs a few thousand.
+    private static let sizeMax = 1 << 20
+    private static let timeout = Duration.seconds(30)
+    /// The polling interval for renewal information if the server sends no `Retry-After`.
+    private static let renewalInfoInterval = Duration.seconds(6 * 3_600)
+
+    let client: HTTPClient
+
+    /// Sends a request.
+    ///
+    /// - Returns: The response, and its `Date` header in Unix seconds if present.
+    func send(_ request: ACMEOrderMachine.Request) async throws(HTTPClient.Failure) -> (
+        answer: ACMEOrderMachine.Response, time: Int?
+    ) {
+        // Require HTTPS for URLs supplied by the server too, to keep requests and responses confidential.
+        guard let address = HTTPURL(request.url), address.isSecure else {
+            throw HTTPClient.Failure(text: "ACME server URL \(request.url.prefix(200)) is not an https URL")
+        }
+        let response = try await self.client.send(
+            HTTPClient.Request(
+                method: request.method.rawValue,
+                address,
+                headers: request.method == .post ? [("Content-Type", "application/jose+json")] : [],
+                body: request.body,
+                timeout: Self.timeout,
+                sizeMax: Self.sizeMax,
+                // A nonce is accepted once only, so a request that is sent again cannot take effect twice.
+                isRetryable: true
+            )
+        )
+        let time = response["date"].flatMap { Timestamp.http($0) }
+        return (
+            ACMEOrderMachine.Response(
+                status: response.status,
+                body: response.body,
+                nonce: response["replay-nonce"],
+                location: response["location"].map { Self.absoluteURL($0, from: address) },
+                retryAfter: response["retry-after"].flatMap { Self.parseRetryAfter($0, now: time) },
+                alternates: response.headers.filter { $0.name == "link" }.flatMap { Self.alternates($0.value) }
+                    .map { Self.absoluteURL($0, from: address) }
+            ), time
+        )
+    }
+
+    /// Returns the `rel="alternate"` URLs of a `Link` header (RFC 8288).
+    static func alternates(_ header: String) -> [String] {
+        header.split(separator: "<").compactMap { link in
+            let parts = link.split(separator: ">", maxSplits: 1)
+            guard parts.count == 2 else { return nil }
+            let isAlternate = parts[1].split { $0 == ";" || $0 == "," }.contains { parameter in
+                let text = parameter.lowercased().filter { $0 != " " && $0 != "\"" }
+                return text == "rel=alternate"
+            }
+            return isAlternate ? String(parts[0]) : nil
+        }
+    }
+
+    /// Resolves a possibly relative URL against the request URL.
+    private static func absoluteURL(_ url: String, from address: HTTPURL) -> String {
+        guard HTTPURL(url) == nil, let whole = address.resolving(url) else { return url }
+        return "\(whole.isSecure ? "https" : "http")://\(whole.hostHeader)\(whole.target)"
+    }
+
+    /// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110 section 10.2.3).
+    private static func parseRetryAfter(_ text: String, now: Int?) -> Duration? {
+        if let seconds = Int(text), (0...10_000_000).contains(seconds) { return .seconds(seconds) }
+        guard let moment = Timestamp.http(text), let now else { return nil }
+        return .seconds(max(0, moment - now))
+    }
+
+    /// Fetches a certificate's ACME Renewal Information (RFC 9773).
+    ///
+    /// - Returns: The suggested window if any, the server's time, and the delay before the next poll.
+    func renewalWindow(
+        of certificate: IssuedCertificate,
+        directory: String
+    ) async -> (window: RenewalWindow?, time: Int?, pause: Duration) {
+        guard let (response, time) = try? await self.send(.init(method: .get, url: directory)), response.status == 200
+        else {
+            return (nil, nil, Self.renewalInfoInterval)
+        }
+        guard let baseURL = CanonicalJSON.decode(ACMEDirectory.self, from: response.body)?.renewalInfo,
+            case let url = baseURL + (baseURL.hasSuffix("/") ? "" : "/") + certificate.identifier,
+            let (advice, _) = try? await self.send(.init(method: .get, url: url)), advice.status == 200
+        else { return (nil, time, Self.renewalInfoInterval) }
+        return (RenewalWindow(advice.body), time, advice.retryAfter ?? Self.renewalInfoInterval)
+    }
+}
+
+/// The settings of the configured ACME server and the HTTP client for it.
+struct ACMEServerContext: Sendable {
+    /// The delay before retrying after the client could not be created.
+    private static let retryInterval = Duration.seconds(60)
+
+    let settings: OrderSettings
+    /// The HTTP client, or the error that prevented its creation.
+    let client: Result<HTTPClient, ACMEOrderMachine.Failure>
+    private let createdAt = ContinuousClock.now
+
+    /// Returns the context for a configuration, reusing `current` if its settings, files and client are still valid.
+    ///
+    /// Runs on the thread pool, since it reads files.
+    static func find(
+        _ section: ACMESettings,
+        after current: ACMEServerContext?,
+        on eventLoop: any EventLoop
+    ) async -> ACMEServerContext? {
+        try? await NIOThreadPool.singleton.runIfActive {
+            if let current, current.isCurrent(section) { return current }
+            return ACMEServerContext(section, eventLoop)
+        }
+    }
+
+    private init(_ section: ACMESettings, _ eventLoop: any EventLoop) {
+        self.settings = OrderSettings(section)
+        do {
+            self.client = .success(try HTTPClient(trusting: section.acmeServer.caFile, eventLoop: eventLoop))
+        } catch {
+            let text = "cannot create the ACME client: \(error)"
+            self.client = .failure(ACMEOrderMachine.Failure(text: text, isTemporary: true))
+        }
+    }
+
+    /// Why the client could not be created, or nil if it exists.
+    var errorMessage: String? { if case .failure(let failure) = self.client { failure.text } else { nil } }
+
+    private func isCurrent(_ section: ACMESettings) -> Bool {
+        self.settings.isCurrent(section)
+            && (self.errorMessage == nil || ContinuousClock.now < self.createdAt + Self.retryInterval)
+    }
+}

@@ -1,0 +1,312 @@
+import Base
+import Cryptography
+
+/// A sans-I/O state machine that registers an ACME account and optionally orders a certificate (RFC 8555).
+///
+/// It consumes responses and returns the next step. Only one request is pending at a time.
+struct ACMEOrderMachine: Sendable {
+    /// A request to send.
+    ///
+    /// Report the result with ``received(_:)`` or ``requestFailed(_:)``.
+    struct Request: Sendable, Equatable {
+        /// The HTTP methods that the protocol uses.
+        enum ACMEMethod: String, Sendable { case get = "GET", head = "HEAD", post = "POST" }
+
+        var method: ACMEMethod
+        var url: String
+        /// The JWS of a POST, otherwise empty.
+        var body: [UInt8] = []
+    }
+
+    /// The parts of an HTTP response that ACME uses.
+    struct Response: Sendable {
+        var status: Int
+        var body: [UInt8] = []
+        /// `Replay-Nonce`.
+        var nonce: String?
+        /// `Location`.
+        var location: String?
+        /// `Retry-After`, as a time from now.
+        var retryAfter: Duration?
+        /// The URLs of the same certificate with other chains (`Link` with `rel="alternate"`).
+        var alternates: [String] = []
+    }
+
+    /// The ACME challenge types, which prove control of a name.
+    enum ChallengeType: String, Sendable, Codable {
+        /// An HTTP response on port 80.
+        case http = "http-01"
+        /// A special certificate on port 443 (RFC 8737).
+        case tls = "tls-alpn-01"
+        /// A DNS TXT record.
+        case dns = "dns-01"
+    }
+
+    /// The response to a challenge, which proves control over a name.
+    struct ChallengeResponse: Sendable, Equatable {
+        /// The name, without the `*.` of a wildcard.
+        var name: String
+        /// The challenge token.
+        var token: String
+        /// The key authorization that the CA expects.
+        var keyAuthorization: String
+        /// The challenge type.
+        var challenge = ChallengeType.http
+        /// The text of the TXT record `_acme-challenge.NAME`.
+        var record: String { Base64.text(of: SHA256.hash(Array(keyAuthorization.utf8)), as: .url) }
+        /// The key under which members share the response: the type and name for TLS-ALPN-01, otherwise the token.
+        var lookupKey: String { challenge == .tls ? "\(challenge.rawValue) \(name)" : token }
+    }
+
+    /// The certificate to order.
+    struct OrderRequest: Sendable {
+        /// The DNS names, which may begin with `*.`, and IP addresses.
+        var names: [String]
+        /// The certificate signing request in DER.
+        var request: [UInt8]
+        /// The URL of an earlier order with the same CSR to resume, or nil to place a new one.
+        var order: String?
+        /// The identifier (RFC 9773) of the certificate being replaced.
+        ///
+        /// CAs may have higher rate limits for renewals.
+        var replaces: String?
+        /// The preferred challenge type.
+        var challenge: ChallengeType
+        /// The challenge type to try if the CA cannot find the first response.
+        var fallbackChallenge: ChallengeType?
+        /// The ACME certificate profile, or nil for the CA's default.
+        var profile: String?
+        /// The common name of the preferred chain's root CA, or nil for any.
+        var chain: String?
+    }
+
+    /// The caller's next action.
+    enum Step: Sendable, Equatable {
+        case send(Request)
+        /// Wait, then call ``ACMEOrderMachine/resume()``.
+        case wait(Duration)
+        /// Publish these challenge responses, then call ``ACMEOrderMachine/resume()``.
+        case provision([ChallengeResponse])
+        /// Finished: the account exists and no certificate was requested.
+        case registered
+        /// Finished with this PEM certificate chain.
+        case issued([UInt8])
+        /// Finished without a certificate.
+        case failed(Failure)
+    }
+
+    /// Why an order failed.
+    struct Failure: Error, Sendable, Equatable {
+        /// The reason in one line, for operators.
+        var text: String
+        /// Whether the order can be continued later.
+        var isTemporary = false
+        /// The delay that the server requested before the next attempt.
+        var retryAfter: Duration?
+        /// The account's URL, if the server has closed it and a new account is needed.
+        var closedAccount: String?
+    }
+
+    /// The purpose of the next signed request.
+    enum Stage: Sendable, Equatable {
+        /// Create the account, or look it up by its key.
+        case account
+        /// Update the account's email address.
+        case contact
+        case order
+        /// Poll the order, which may be from an earlier attempt.
+        case poll
+        /// Fetch the authorizations at these URLs.
+        case authorizations([String])
+        /// Search these authorizations for the reason why the order failed, with a default message.
+        case failureReasons([String], otherwise: String)
+        /// Wait for the caller to publish the challenge responses.
+        case provision
+        /// Ask the server to validate the challenges at these URLs.
+        case validate([String])
+        /// Send the CSR to this URL.
+        case finalize(String)
+        /// Download the certificate from this URL.
+        case fetch(String)
+        /// Download alternate chains from these URLs until the preferred one is found.
+        case alternates([String])
+    }
+
+    enum RequestKind: Sendable { case directory, nonce, signed }
+
+    /// The number of consecutive failed requests that ends an attempt.
+    static let attemptsMax = 4
+    /// The maximum number of retries after `badNonce`.
+    static let nonceRetriesMax = 20
+    /// The longest retry delay.
+    ///
+    /// If the server asks for more, the attempt ends.
+    static let waitMax = Duration.seconds(20)
+    /// The maximum number of finalize requests per order.
+    static let finalizationsMax = 10
+
+    /// The account, whose ``ACMEAccountKey/url`` is set once it is known.
+    var account: ACMEAccountKey
+    /// The order's URL; nil before it is placed and after a permanent failure.
+    var order: String?
+    let directoryURL: String
+    let email: String?
+    /// The email address registered with the ACME server.
+    var registeredEmail: String?
+    /// Why the server rejected the email address.
+    ///
+    /// The order continues regardless.
+    var emailProblem: String?
+    let binding: ACMEAccountKey.ExternalBinding?
+    var goal: OrderRequest?
+    var stage: Stage
+    var pendingRequest = RequestKind.directory
+    var directory: ACMEDirectory?
+    var nonce: String?
+    /// The number of consecutive failed requests.
+    var tries = 0
+    var rejectedNonces = 0
+    /// The number of times the unfinished order was polled.
+    var pollCount = 0
+    var finalizations = 0
+    /// The default chain, kept while searching for the preferred one.
+    var defaultChain: [UInt8] = []
+    /// Why the first challenge type failed.
+    var firstChallengeError: String?
+    /// The server's latest non-fatal error for a challenge or the order.
+    var lastServerError: String?
+    /// The original account's URL, once the server no longer recognizes it.
+    var closedAccount: String?
+    /// Whether this machine created the account.
+    var isAccountNew = false
+    var challengeResponses: [(proof: ChallengeResponse, url: String)] = []
+    /// Whether the server was asked to validate the challenges.
+    var isValidationRequested = false
+
+    /// Creates a state machine.
+    ///
+    /// Call ``resume()`` to start it.
+    ///
+    /// - Parameters:
+    ///   - directory: The ACME directory URL.
+    ///   - account: The account, with or without a URL.
+    ///   - email: The operator's contact address.
+    ///   - registeredEmail: The address that the server has for this account.
+    ///   - binding: The external account binding for a new account.
+    ///   - goal: The certificate to order, or nil to only register.
+    init(
+        directory: String,
+        account: ACMEAccountKey,
+        email: String? = nil,
+        registeredEmail: String? = nil,
+        binding: ACMEAccountKey.ExternalBinding? = nil,
+        goal: OrderRequest?
+    ) {
+        self.directoryURL = directory
+        self.account = account
+        self.email = email
+        self.registeredEmail = registeredEmail
+        self.binding = binding
+        self.goal = goal
+        self.order = goal?.order
+        self.stage = .account
+        if account.url != nil { self.stage = self.stageWithAccount }
+    }
+
+    /// The first stage once there is an account.
+    var stageWithAccount: Stage {
+        email != registeredEmail && emailProblem == nil ? .contact : order == nil ? .order : .poll
+    }
+
+    /// Starts, or continues after a wait or after the challenge responses are published.
+    mutating func resume() -> Step {
+        if case .provision = stage {
+            isValidationRequested = true
+            stage = .validate(challengeResponses.map(\.url))
+        }
+        return proceed()
+    }
+
+    /// The next step, which is a request unless something else has to come first.
+    mutating func proceed() -> Step {
+        guard let directory else {
+            pendingRequest = .directory
+            return .send(Request(method: .get, url: directoryURL))
+        }
+        if case .provision = stage { return .provision(challengeResponses.map(\.proof)) }
+        if ![.account, .contact].contains(stage), goal == nil { return .registered }
+        if stage == .order, let profile = goal?.profile, directory.meta?.profiles?[profile] == nil {
+            let offered = directory.meta?.profiles?.keys.sorted().joined(separator: ", ") ?? "none"
+            return .failed(Failure(text: "ACME server has no profile \(profile); available: \(offered)"))
+        }
+        guard let nonce else {
+            pendingRequest = .nonce
+            // Alternate between HEAD and GET, since an intermediate proxy may intercept either.
+            return .send(Request(method: tries.isMultiple(of: 2) ? .head : .get, url: directory.newNonce))
+        }
+        self.nonce = nil
+        pendingRequest = .signed
+        let (url, payload) = message(directory)
+        return .send(
+            Request(method: .post, url: url, body: ACMERequestSigner.bytes(payload, to: url, nonce: nonce, by: account))
+        )
+    }
+
+    /// The URL and the payload of the next signed request.
+    private func message(_ directory: ACMEDirectory) -> (url: String, payload: [UInt8]) {
+        switch stage {
+        case .account: (directory.newAccount, CanonicalJSON.encode(newAccount(directory)))
+        case .contact: (account.url ?? directory.newAccount, CanonicalJSON.encode(["contact": contact ?? []]))
+        case .order: (directory.newOrder, CanonicalJSON.encode(newOrder(directory)))
+        case .poll, .provision: (order ?? directory.newOrder, [])
+        case .authorizations(let urls), .failureReasons(let urls, _), .alternates(let urls): (urls.first ?? "", [])
+        case .validate(let urls): (urls.first ?? "", Array("{}".utf8))
+        case .finalize(let url): (url, CanonicalJSON.encode(["csr": Base64.text(of: goal?.request ?? [], as: .url)]))
+        case .fetch(let url): (url, [])
+        }
+    }
+
+    private var contact: [String]? { email.map { ["mailto:\($0)"] } }
+
+    private struct NewAccount: Encodable {
+        var termsOfServiceAgreed = true
+        var contact: [String]?
+        var externalAccountBinding: ExternalAccountBindingJWS?
+
+        private enum CodingKeys: String, CodingKey { case termsOfServiceAgreed, contact, externalAccountBinding }
+    }
+
+    private func newAccount(_ directory: ACMEDirectory) -> NewAccount {
+        NewAccount(
+            contact: contact,
+            externalAccountBinding: binding.map {
+                ACMERequestSigner.binding($0, of: account.key, to: directory.newAccount)
+            }
+        )
+    }
+
+    private struct NewOrder: Encodable {
+        struct Identifier: Encodable {
+            var type: String
+            var value: String
+
+            private enum CodingKeys: String, CodingKey { case type, value }
+        }
+
+        var identifiers: [Identifier]
+        var profile: String?
+        var replaces: String?
+
+        private enum CodingKeys: String, CodingKey { case identifiers, profile, replaces }
+    }
+
+    private func newOrder(_ directory: ACMEDirectory) -> NewOrder {
+        NewOrder(
+            identifiers: (goal?.names ?? []).map {
+                .init(type: IPAddress($0) == nil ? "dns" : "ip", value: $0)
+            },
+            profile: goal?.profile,
+            replaces: directory.renewalInfo == nil ? nil : goal?.replaces
+        )
+    }
+}

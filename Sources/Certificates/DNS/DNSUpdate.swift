@@ -1,0 +1,136 @@
+import Base
+import Cryptography
+
+/// A dynamic DNS update (RFC 2136) that adds or removes a TXT record, signed with TSIG (RFC 8945).
+struct DNSUpdate: Sendable {
+    /// A TSIG key for HMAC-SHA256.
+    struct Key: Sendable {
+        var name: String
+        /// The key; never logged.
+        var secret: SymmetricKey
+
+        /// A key in base64, as `tsig-keygen` prints it; nil when the text is not base64.
+        init?(name: String, text: [UInt8]) {
+            guard let bytes = Base64.decodeLenient(text.filter { $0 > UInt8(ascii: " ") }), !bytes.isEmpty else {
+                return nil
+            }
+            self.name = name
+            self.secret = SymmetricKey(data: bytes)
+        }
+    }
+
+    /// A server's response to an update.
+    enum Response: Sendable, Equatable {
+        case done
+        /// The server does not have this zone; the record may belong to another one of ``DNSUpdate/zones``.
+        case wrongZone
+        /// The server does not accept the signature, with this error (RFC 8945, 5.2).
+        case badSignature(Int)
+        /// The server refused the update, with this response code.
+        case refused(Int)
+    }
+
+    private static let algorithm = "hmac-sha256"
+    /// Seconds by which the server's clock may differ from this node's.
+    private static let fudge = 300
+    /// The TTL in seconds.
+    ///
+    /// It is short because a wildcard may be validated at the same name right afterwards.
+    private static let ttl = 1
+
+    var name: String
+    /// The TXT value, up to 255 bytes.
+    var text: String
+    var isRemoval: Bool
+
+    /// The zones that the name may belong to, the longest first; top-level domains are left out.
+    ///
+    /// The first is the name itself, which may be delegated alone.
+    var zones: [String] {
+        let labels = name.split(separator: ".")
+        return labels.indices.filter { labels.count - $0 >= 2 }.map { labels[$0...].joined(separator: ".") }
+    }
+
+    /// Builds the signed update message for a zone.
+    ///
+    /// - Parameters:
+    ///   - zone: One of ``zones``.
+    ///   - key: The TSIG key.
+    ///   - id: The message ID, which the response echoes.
+    ///   - now: Unix seconds.
+    /// - Returns: The message without its TCP length prefix.
+    func message(zone: String, key: Key, id: UInt16, now: Int) -> [UInt8] {
+        // An update (opcode 5) with one zone and one record.
+        var message = Self.number(Int(id), 2) + Self.number(0x2800, 2)
+        for count in [1, 0, 1, 0] { message += Self.number(count, 2) }
+        message += Self.wire(zone) + Self.number(6, 2) + Self.number(1, 2)
+        // The record's name ends with a pointer to the zone's name, which is at byte 12.
+        let labels = name.split(separator: ".").dropLast(zone.split(separator: ".").count)
+        message += Self.wire(labels.joined(separator: ".")).dropLast() + [0xC0, 12]
+        let content = Array(text.utf8.prefix(255))
+        message += Self.number(16, 2) + Self.number(isRemoval ? 254 : 1, 2) + Self.number(isRemoval ? 0 : Self.ttl, 4)
+        message += Self.number(content.count + 1, 2) + [UInt8(content.count)] + content
+        return sign(message, key, id: id, now: now)
+    }
+
+    private func sign(_ message: [UInt8], _ key: Key, id: UInt16, now: Int) -> [UInt8] {
+        let (owner, algorithm) = (Self.wire(key.name), Self.wire(Self.algorithm))
+        let time = Self.number(now, 6) + Self.number(Self.fudge, 2)
+        let nothing: [UInt8] = [0, 0, 0, 0]
+        let signed = message + owner + Self.number(255, 2) + nothing + algorithm + time + nothing
+        let code = HMACSHA256(key: key.secret).authenticationCode(of: signed)
+        let content = algorithm + time + Self.number(code.count, 2) + code + Self.number(Int(id), 2) + nothing
+        var whole = message
+        // The header counts the signature as one more additional record.
+        whole[11] = 1
+        return whole + owner + Self.number(250, 2) + Self.number(255, 2) + nothing + Self.number(content.count, 2)
+            + content
+    }
+
+    /// Reads a response; nil when it belongs to another message.
+    static func parseResponse(_ bytes: [UInt8], id: UInt16) -> Response? {
+        guard bytes.count >= 12, Array(bytes[..<2]) == number(Int(id), 2), bytes[2] & 0x80 != 0 else { return nil }
+        switch Int(bytes[3] & 15) {
+        case 0: return .done
+        case 9 where signatureError(bytes) != 0: return .badSignature(signatureError(bytes))
+        // The server is not authoritative for the zone, or the name is not in it.
+        case 9, 10: return .wrongZone
+        case let code: return .refused(code)
+        }
+    }
+
+    /// Returns a response's TSIG error code, or 0 if there is none or the response is unsigned.
+    private static func signatureError(_ bytes: [UInt8]) -> Int {
+        func value(_ index: Int) -> Int {
+            index + 1 < bytes.count ? Int(bytes[index]) << 8 | Int(bytes[index + 1]) : 0
+        }
+        /// The index after a name, which ends with an empty label or with a pointer.
+        func end(ofName start: Int) -> Int {
+            var index = start
+            while index < bytes.count, bytes[index] != 0, bytes[index] < 0xC0 { index += Int(bytes[index]) + 1 }
+            return index + (index < bytes.count && bytes[index] != 0 ? 2 : 1)
+        }
+        var index = 12
+        for _ in 0..<value(4) where index < bytes.count { index = end(ofName: index) + 4 }
+        for _ in 0..<value(6) + value(8) + value(10) where index < bytes.count {
+            let record = end(ofName: index)
+            if value(record) == 250 {
+                // Skip the algorithm, time, fudge, length-prefixed MAC and original ID.
+                let code = end(ofName: record + 10) + 8
+                return value(code + 2 + value(code) + 2)
+            }
+            index = record + 10 + value(record + 8)
+        }
+        return 0
+    }
+
+    private static func number(_ value: Int, _ size: Int) -> [UInt8] {
+        (0..<size).reversed().map { UInt8(truncatingIfNeeded: value >> ($0 * 8)) }
+    }
+
+    /// A name in wire format.
+    private static func wire(_ name: String) -> [UInt8] {
+        name.lowercased().split(separator: ".").flatMap { [UInt8(truncatingIfNeeded: $0.utf8.count)] + Array($0.utf8) }
+            + [0]
+    }
+}

@@ -1,0 +1,285 @@
+/// Determines which jobs are due and which member runs them.
+extension CertificateStateMachine {
+    /// Whether a job is due.
+    ///
+    /// A started job may turn out not to be, once the ACME server's response has corrected the clock.
+    func isDue(_ job: CertificateJob) -> Bool { dueAt(job).map { $0 <= wall } ?? false }
+
+    /// When a job is due, in seconds since 1970; nil when it is not needed, or needs the account first.
+    func dueAt(_ job: CertificateJob) -> Int? {
+        guard let desired, desired.authority == job.authority else { return nil }
+        let orderState = orderStates[job] ?? ACMEOrderState()
+        if job.isAccount {
+            return accounts[job.authority] == nil && !desired.names.isEmpty ? backoffEnd(orderState) : nil
+        }
+        guard accounts[job.authority] != nil else { return nil }
+        var due = 0
+        if let renewal = renewals[job], orderState.isRenewalRequested != true { due = orderState.renewAt ?? renewal }
+        return max(due, backoffEnd(orderState))
+    }
+
+    /// Returns the end of the backoff in Unix seconds.
+    ///
+    /// It applies only while this node has settings that failed.
+    private func backoffEnd(_ orderState: ACMEOrderState) -> Int {
+        hasUntriedSettings(orderState) ? 0 : orderState.retryAt ?? 0
+    }
+
+    /// Whether all failed attempts used settings different from this node's.
+    private func hasUntriedSettings(_ orderState: ACMEOrderState) -> Bool {
+        guard let tried = orderState.failedSettings, let desired, tried.count < Self.triedSettingsMax else {
+            return false
+        }
+        return !tried.contains(desired.settings)
+    }
+
+    /// Checks the jobs if one may be due by now or something has changed.
+    ///
+    /// Members exchange messages all the time, and most of these change nothing.
+    mutating func reviewWhenDue() {
+        if needsReview || reviewAt.map({ $0 <= now }) ?? false {
+            needsReview = false
+            review()
+            reviewAt = nextWake
+        } else if let reviewAt {
+            wake(at: reviewAt)
+        }
+    }
+
+    /// Checks all jobs and starts those that fall to this node.
+    private mutating func review() {
+        guard let desired, isSynchronized else { return }
+        updateContact(desired)
+        for name in [""] + desired.names {
+            let job = CertificateJob(authority: desired.authority, name: name)
+            guard runningJobs[job] == nil else { continue }
+            guard let due = dueAt(job) else {
+                releaseClaim(job)
+                continue
+            }
+            if due <= wall {
+                claimIfFirst(job)
+            } else {
+                releaseClaim(job)
+                // Wake at least hourly, since the wall clock may be adjusted.
+                wake(at: now + min(.seconds(due - wall), .seconds(3_600)))
+            }
+            if !name.isEmpty { pollRenewalInfo(job) }
+        }
+    }
+
+    /// Sends the configured email address to the ACME server, once after each change.
+    ///
+    /// Sending it whenever it differs would make members with different configurations overwrite each other forever.
+    private mutating func updateContact(_ desired: DesiredState) {
+        let job = CertificateJob(authority: desired.authority, name: "")
+        guard needsContactUpdate, let account = accounts[desired.authority], runningJobs[job] == nil else { return }
+        needsContactUpdate = false
+        guard account.email != desired.email else { return }
+        runningJobs[job] = desired.settings
+        effects.append(.begin(Assignment(job: job, account: account)))
+    }
+
+    private mutating func releaseClaim(_ job: CertificateJob) {
+        waiting[job] = nil
+        guard claims.removeValue(forKey: job) != nil else { return }
+        // Another job may be claimed now.
+        needsReview = true
+        if orderStates[job]?.owner == own { change(job) { $0.owner = nil } }
+    }
+
+    /// Claims a job that is due when it is this node's turn.
+    private mutating func claimIfFirst(_ job: CertificateJob) {
+        let orderState = orderStates[job] ?? ACMEOrderState()
+        if let claimedAt = claims[job] {
+            guard orderState.owner == own else {
+                // The claim of another member won.
+                claims[job] = nil
+                waiting[job] = nil
+                needsReview = true
+                return claimIfFirst(job)
+            }
+            if hasDNSConflict(job) { return resolveConflict(job, claimedAt: claimedAt) }
+            return beginWhenSettled(job, claimedAt: claimedAt)
+        }
+        guard !hasDNSConflict(job) else {
+            waiting[job] = nil
+            return
+        }
+        if let owner = orderState.owner, owner != own, otherMembers.contains(owner) {
+            let end = (changedAt[job] ?? now) + Self.abandonTimeout
+            if now < end {
+                waiting[job] = nil
+                return wake(at: end)
+            }
+        }
+        let since = waiting[job] ?? now
+        waiting[job] = since
+        let turn = since + Self.rankDelay * rank(for: job)
+        guard now >= turn else { return wake(at: turn) }
+        guard claims.count + runningJobs.count < Self.parallelMax else { return }
+        let own = own
+        change(job) { $0.owner = own }
+        claims[job] = now
+        beginWhenSettled(job, claimedAt: now)
+    }
+
+    /// Whether any member is ordering a certificate that uses the same DNS-01 record.
+    ///
+    /// Hooks may overwrite the record, and CAs may cache it.
+    private mutating func hasDNSConflict(_ job: CertificateJob) -> Bool {
+        guard let desired, desired.challenges == [.dns], !job.isAccount else { return false }
+        return conflictingJobs(of: job, desired).contains { sibling in
+            if runningJobs[sibling] != nil || claims[sibling] != nil { return true }
+            guard let owner = orderStates[sibling]?.owner, otherMembers.contains(owner) else { return false }
+            let end = (changedAt[sibling] ?? now) + Self.abandonTimeout
+            if now < end { wake(at: end) }
+            return now < end
+        }
+    }
+
+    /// Returns the other jobs that use one of this job's DNS-01 records.
+    private mutating func conflictingJobs(of job: CertificateJob, _ desired: DesiredState) -> [CertificateJob] {
+        if jobsByDomain == nil {
+            var all: [String: [CertificateJob]] = [:]
+            for other in desired.names.map({ CertificateJob(authority: desired.authority, name: $0) }) {
+                for domain in other.challengeDomains { all[domain, default: []].append(other) }
+            }
+            jobsByDomain = all
+        }
+        return job.challengeDomains.flatMap { jobsByDomain?[$0] ?? [] }.filter { $0 != job }
+    }
+
+    /// Resolves claims on two certificates that share a DNS-01 record: the name that sorts last wins.
+    ///
+    /// The winner yields too if the other claim is not withdrawn, since that order has then started.
+    private mutating func resolveConflict(_ job: CertificateJob, claimedAt: Duration) {
+        let end = claimedAt + Self.claimTimeout
+        let isLast = desired.map { conflictingJobs(of: job, $0).allSatisfy { $0 < job } } ?? true
+        if isLast, now < end { return wake(at: end) }
+        releaseClaim(job)
+    }
+
+    /// Returns the number of live members ranked ahead of this node for the job.
+    private mutating func rank(for job: CertificateJob) -> Int {
+        if let rank = ranks[job] { return rank }
+        let mine = (StableHash.hash("\(own) \(job.name)"), own)
+        let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < mine }
+        ranks[job] = rank
+        return rank
+    }
+
+    /// Starts a claimed job once no competing claim is possible.
+    private mutating func beginWhenSettled(_ job: CertificateJob, claimedAt: Duration) {
+        let isAlone = otherMembers.isEmpty
+        let end = isAlone ? joinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
+        guard !isShared || !isAlone && isReplicated(job) || now >= end else { return wake(at: end) }
+        claims[job] = nil
+        runningJobs[job] = desired?.settings ?? ""
+        let (orderState, account, before) = (
+            orderStates[job] ?? ACMEOrderState(), accounts[job.authority], certificates[job]
+        )
+        effects.append(
+            .begin(
+                Assignment(
+                    job: job,
+                    account: account,
+                    key: orderState.key,
+                    order: orderState.key == nil ? nil : orderState.order,
+                    challenges: challenges(for: job),
+                    replaces: before?.account == account?.url ? before?.identifier : nil
+                )
+            )
+        )
+    }
+
+    /// Returns the challenge types to try, starting with the one that last succeeded.
+    ///
+    /// After a failure, attempts alternate between single types, because CAs rate-limit failed validations. A forced
+    /// renewal or a settings change enables both again.
+    func challenges(for job: CertificateJob) -> [ACMEOrderMachine.ChallengeType] {
+        let last = certificates[job]?.challengeType
+        let possible = desired?.challenges ?? []
+        let sorted = possible.filter { $0.rawValue == last } + possible.filter { $0.rawValue != last }
+        guard let orderState = orderStates[job], orderState.failures > 0, orderState.retryAt != nil,
+            !hasUntriedSettings(orderState)
+        else {
+            return sorted
+        }
+        return [orderState.failures.isMultiple(of: 2) ? sorted.last : sorted.first].compactMap(\.self)
+    }
+
+    /// Polls the ACME server for renewal information if this node ranks first for the job.
+    private mutating func pollRenewalInfo(_ job: CertificateJob) {
+        guard renewals[job] != nil else { return }
+        // Poll within the first minute, then at the interval that the server specifies.
+        let due = renewalInfoDueAt[job] ?? joinedAt + .seconds(10 + Int64(StableHash.hash(job.name) % 50))
+        renewalInfoDueAt[job] = due
+        guard now >= due else { return wake(at: due) }
+        // The response replaces this time. Otherwise check again in an hour, in case the polling member is gone.
+        renewalInfoDueAt[job] = now + .seconds(3_600)
+        wake(at: now + .seconds(3_600))
+        if rank(for: job) == 0, let certificate = certificates[job] {
+            effects.append(.fetchRenewalInfo(job, certificate))
+        }
+    }
+}
+
+/// The state of a name's certificate, for operators.
+package struct CertificateStatus: Sendable, Equatable {
+    package var name: String
+    /// The issuer of the certificate in use, if there is one.
+    package var issuer: String?
+    /// The certificate's expiry in Unix seconds.
+    package var notAfter: Int?
+    /// When the next order is due, which is never in the past.
+    package var nextAt: Int?
+    package var orderedBy: String?
+    /// Attempts that failed since the last certificate.
+    package var failures: Int
+    /// Why the last attempt failed.
+    package var error: String?
+    /// The ACME challenge type, such as `http-01`.
+    package var challengeType: String
+}
+
+extension CertificateStateMachine {
+    /// The certificates that the configuration requires.
+    var desiredState: DesiredState? { desired }
+
+    /// Names that have no certificate yet; nil where none are wanted.
+    var pendingNames: [String]? {
+        desired.flatMap { desired in
+            desired.names.isEmpty ? nil : desired.names.filter { published?.certificates[$0] == nil }
+        }
+    }
+
+    /// Names whose last order failed.
+    var failingNames: [String] {
+        desired.map { desired in
+            desired.names.filter { orderStates[CertificateJob(authority: desired.authority, name: $0)]?.error != nil }
+        } ?? []
+    }
+
+    /// The status of every configured name, in configuration order.
+    var statuses: [CertificateStatus] {
+        guard let desired else { return [] }
+        let accountJob = CertificateJob(authority: desired.authority, name: "")
+        let account = orderStates[accountJob]
+        return desired.names.map { name in
+            let job = CertificateJob(authority: desired.authority, name: name)
+            let (orderState, certificate) = (orderStates[job] ?? ACMEOrderState(), published?.certificates[name])
+            let due = dueAt(job) ?? dueAt(accountJob)
+            return CertificateStatus(
+                name: name,
+                issuer: certificate?.issuer,
+                notAfter: certificate?.notAfter,
+                nextAt: due.map { max($0, wall) },
+                orderedBy: orderState.owner,
+                failures: max(orderState.failures, accounts[desired.authority] == nil ? account?.failures ?? 0 : 0),
+                error: orderState.error ?? (accounts[desired.authority] == nil ? account?.error : nil),
+                challengeType: (challenges(for: job).first ?? .http).rawValue
+            )
+        }
+    }
+}

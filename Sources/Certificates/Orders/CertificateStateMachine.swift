@@ -1,0 +1,305 @@
+/// A sans-I/O state machine that obtains and renews a cluster's certificates, with one order at a time per name.
+///
+/// It takes events and returns effects. Members replicate state as ``SharedRecord``s. For each name, a hash ranks the
+/// live members. The first claims the job in a record, waits until the others have that record, and places the order.
+/// If it fails, the next member resumes the order. A standalone node is a cluster of one.
+struct CertificateStateMachine: Sendable {
+    /// The time of an event.
+    struct EventTime: Sendable {
+        /// Time since an arbitrary origin; never goes back.
+        var monotonic: Duration
+        /// Seconds since 1970 by this node's clock, which may be wrong.
+        var wall: Int
+    }
+
+    /// The certificates that the configuration requires.
+    struct DesiredState: Sendable, Equatable {
+        /// The ACME directory URL.
+        var authority: String
+        /// The lowercase names that need certificates.
+        ///
+        /// Names that share a certificate are joined with spaces.
+        var names: [String]
+        /// A hash of all local settings that affect orders, including the names.
+        var settings = ""
+        /// The operator's contact address for the CA.
+        var email: String?
+        /// The allowed challenge types in order of preference.
+        var challenges: [ACMEOrderMachine.ChallengeType] = [.http]
+    }
+
+    enum Event: Sendable {
+        /// These records were read from disk.
+        case restored([SharedRecord])
+        /// The configuration changed; nil disables ACME.
+        case configured(DesiredState?)
+        /// These other members are alive and share records; `own` is the name by which they know this node.
+        case members([String], own: String)
+        /// The node has joined the cluster or found no other member.
+        case joined
+        /// Another member announced the digest of its records.
+        case announced(UInt64, by: String)
+        /// The result of ``Effect/pull(from:having:)``, or nil if the member did not respond.
+        case pulled([SharedRecord]?, from: String)
+        /// The timer set by ``Effect/wake(at:)`` fired.
+        case timer
+        /// The ACME server's time in Unix seconds.
+        case clock(Int)
+        /// A job has reached this state.
+        case progress(CertificateJob, Progress)
+        case ended(CertificateJob, Outcome)
+        /// The account's URL or registered email address changed.
+        case account(SharedAccount, authority: String)
+        /// The result of ``Effect/fetchRenewalInfo(_:_:)``: the renewal window, if any, and when to poll again.
+        case renewalInfoReceived(CertificateJob, RenewalWindow?, again: Duration)
+        /// An operator asks for a new certificate for a name.
+        case renewalRequested(String)
+    }
+
+    /// The state of a running order.
+    struct Progress: Sendable {
+        /// The certificate's key in PEM.
+        var key: String
+        /// The order's URL; nil before it is placed.
+        var order: String?
+        /// The key authorizations by challenge token.
+        var keyAuthorizations: [String: String] = [:]
+    }
+
+    /// The result of a job.
+    enum Outcome: Sendable {
+        case account(SharedAccount)
+        case issued(IssuedCertificate)
+        /// The order or account registration failed.
+        case failed(ACMEOrderMachine.Failure)
+        /// The job was not due after all.
+        case dropped
+    }
+
+    /// A job for this node to run now.
+    struct Assignment: Sendable {
+        var job: CertificateJob
+        /// The account, or nil if the job creates it.
+        ///
+        /// An account job with an existing account updates its email address.
+        var account: SharedAccount?
+        /// The certificate's key in PEM, if an earlier order is to be continued.
+        var key: String?
+        /// The URL of that order; nil to place a new one.
+        var order: String?
+        /// The challenge types in order of preference.
+        var challenges: [ACMEOrderMachine.ChallengeType] = []
+        /// The identifier of the certificate that is to be replaced, if the same account ordered it.
+        var replaces: String?
+    }
+
+    /// An action for the caller to perform.
+    enum Effect: Sendable {
+        /// Send ``Event/timer`` at this monotonic time, replacing any earlier timer.
+        case wake(at: Duration)
+        /// Broadcast this digest of all records.
+        case announce(UInt64)
+        /// Request the records whose hashes are not listed from a member.
+        case pull(from: String, having: [UInt64])
+        /// Replace the records on disk with these.
+        case persist([SharedRecord])
+        /// Run this job, and report ``Event/progress(_:_:)`` and ``Event/ended(_:_:)``.
+        case begin(Assignment)
+        /// Validation may start: the other members have this job's challenge responses, or the wait timed out.
+        case replicated(CertificateJob)
+        /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:again:)``.
+        case fetchRenewalInfo(CertificateJob, IssuedCertificate)
+        /// Install these certificates and challenge responses.
+        case publish(Published)
+        /// This node has the cluster's records.
+        case synchronized
+        /// The ACME server's clock differs from the local one by this many seconds.
+        case clockSkew(Int)
+    }
+
+    /// The certificates and challenge responses that listeners serve.
+    struct Published: Sendable, Equatable {
+        /// Certificates by the names that they were ordered for.
+        var certificates: [String: IssuedCertificate] = [:]
+        /// The key authorizations by challenge token.
+        var keyAuthorizations: [String: String] = [:]
+        /// The account key's thumbprint, used to respond to unknown tokens; nil without an account.
+        var thumbprint: String?
+    }
+
+    /// The maximum number of concurrent jobs per node.
+    static let parallelMax = 8
+    /// How long a lone node waits before its first order, so that nodes starting together can find each other.
+    static let startupDelay = Duration.seconds(3)
+    /// How long a claim waits for members that do not confirm it: one that takes longer is most likely gone.
+    static let claimTimeout = Duration.seconds(10)
+    /// How long each member has to claim a job before the next in rank may.
+    static let rankDelay = Duration.seconds(10)
+    /// After this long without progress a job counts as abandoned, even if its member is alive.
+    static let abandonTimeout = Duration.seconds(900)
+    /// The longest interval between progress reports of a waiting job.
+    static let progressInterval = Duration.seconds(300)
+    /// The number of failed attempts after which an order is replaced.
+    ///
+    /// Some orders take a day, and some never finish.
+    static let failuresPerOrder = 8
+    /// The number of distinct failed settings after which backoff applies to all.
+    ///
+    /// Each member may have different settings.
+    static let triedSettingsMax = 32
+    /// The maximum backoff in seconds after a temporary failure.
+    static let temporaryBackoffMax = 3_600
+    /// How long validation is delayed for members that do not acknowledge the challenge responses.
+    static let replicationTimeout = Duration.seconds(2)
+    /// The minimum interval between digest announcements.
+    static let announceInterval = Duration.milliseconds(50)
+    /// The clock skew, in seconds, above which the ACME server's time is used.
+    static let clockTolerance = 300
+
+    var own: String
+    /// Whether there may be other members.
+    let isShared: Bool
+    var now = Duration.zero
+    /// Unix seconds, corrected to the ACME server's clock once that is known.
+    var wall = 0
+    var clockOffset = 0
+    var store = RecordStore()
+    /// The decoded account records, by ACME directory URL.
+    var accounts: [String: SharedAccount] = [:]
+    var certificates: [CertificateJob: IssuedCertificate] = [:]
+    var orderStates: [CertificateJob: ACMEOrderState] = [:]
+    /// Each certificate's default renewal time, used if the CA suggests none.
+    var renewals: [CertificateJob: Int] = [:]
+    var desired: DesiredState?
+    /// A cache of the jobs that use each domain's DNS-01 record.
+    var jobsByDomain: [String: [CertificateJob]]?
+    /// Whether the registered email address may differ from the configured one.
+    var needsContactUpdate = false
+    var otherMembers: [String] = []
+    /// A cache of this node's rank for each job.
+    var ranks: [CertificateJob: Int] = [:]
+    var isJoined = false
+    var joinedAt = Duration.zero
+    var isSynchronized = false
+    var pulling: Set<String> = []
+    /// Members that announced new records during a pull, and so must be pulled again.
+    var pullingAgain: Set<String> = []
+    /// Members that have the current record of a job's state, for jobs that wait until all have it.
+    var holders: [CertificateJob: Set<String>] = [:]
+    /// When each unclaimed job became due.
+    var waiting: [CertificateJob: Duration] = [:]
+    /// Jobs that this node has claimed and not begun, with the time of the claim.
+    var claims: [CertificateJob: Duration] = [:]
+    /// The running jobs and the settings hash that each started with.
+    var runningJobs: [CertificateJob: String] = [:]
+    /// When each job started replicating its challenge responses.
+    var pendingReplications: [CertificateJob: Duration] = [:]
+    /// When the state of a job changed last.
+    var changedAt: [CertificateJob: Duration] = [:]
+    /// When to poll each certificate's renewal information next.
+    var renewalInfoDueAt: [CertificateJob: Duration] = [:]
+    /// Whether anything that affects job scheduling has changed since the last review.
+    var needsReview = true
+    /// When the next review is due if nothing changes before.
+    var reviewAt: Duration?
+    var needsAnnouncement = false
+    var announcedAt = Duration.seconds(-1)
+    var announcedDigest: UInt64?
+    var needsSaving = false
+    var needsPublishing = true
+    var published: Published?
+    var nextWake: Duration?
+    var effects: [Effect] = []
+
+    /// Processes an event.
+    ///
+    /// - Returns: The effects, which are to be performed in this order.
+    mutating func step(_ moment: EventTime, _ event: Event) -> [Effect] {
+        advance(to: moment)
+        switch event {
+        // These events rarely change anything, so their handlers set `needsReview` themselves.
+        case .announced, .pulled, .timer: break
+        default: needsReview = true
+        }
+        handle(event)
+        return finish()
+    }
+
+    /// Handles another member's request for records.
+    ///
+    /// - Returns: The encoded response and the effects.
+    mutating func respond(
+        _ moment: EventTime,
+        _ query: [UInt8],
+        from member: String
+    ) -> (answer: [UInt8], effects: [Effect]) {
+        advance(to: moment)
+        let known = RecordExchange.hashes(of: query)
+        recordHolder(member, having: known)
+        return (CanonicalJSON.encode(store.missing(from: known, sizeMax: RecordExchange.sizeMax)), finish())
+    }
+
+    private mutating func advance(to moment: EventTime) {
+        now = max(now, moment.monotonic)
+        wall = moment.wall + clockOffset
+    }
+
+    private mutating func finish() -> [Effect] {
+        nextWake = nil
+        reviewWhenDue()
+        completeReplications()
+        publish()
+        if needsSaving {
+            needsSaving = false
+            effects.append(.persist(Array(store.records.values)))
+        }
+        if needsAnnouncement {
+            if now - announcedAt >= Self.announceInterval {
+                (needsAnnouncement, announcedAt, announcedDigest) = (false, now, store.digest)
+                effects.append(.announce(store.digest))
+            } else {
+                wake(at: announcedAt + Self.announceInterval)
+            }
+        }
+        if let nextWake { effects.append(.wake(at: max(nextWake, now + .milliseconds(1)))) }
+        defer { effects = [] }
+        return effects
+    }
+
+    /// Requests a timer event at this time or earlier.
+    mutating func wake(at time: Duration) { nextWake = min(nextWake ?? time, time) }
+
+    private mutating func publish() {
+        guard needsPublishing else { return }
+        needsPublishing = false
+        var new = Published()
+        for case let keyAuthorizations? in orderStates.values.lazy.map(\.keyAuthorizations) {
+            new.keyAuthorizations.merge(keyAuthorizations) { first, _ in first }
+        }
+        if let desired {
+            new.thumbprint = accounts[desired.authority]?.thumbprint
+            for name in desired.names {
+                new.certificates[name] = certificates[CertificateJob(authority: desired.authority, name: name)]
+            }
+            let missing = desired.names.filter { new.certificates[$0] == nil }
+            if !missing.isEmpty { new.certificates.merge(fallbackCertificates(for: missing)) { first, _ in first } }
+        }
+        guard new != published else { return }
+        published = new
+        effects.append(.publish(new))
+    }
+
+    /// Returns fallbacks for missing certificates, from other CAs or with other sets of names.
+    ///
+    /// Each name gets the certificate that expires last.
+    private func fallbackCertificates(for missing: [String]) -> [String: IssuedCertificate] {
+        var best: [String: IssuedCertificate] = [:]
+        for certificate in certificates.values {
+            for name in CertificateJob.names(of: certificate.name) {
+                if certificate.notAfter > best[name]?.notAfter ?? .min { best[name] = certificate }
+            }
+        }
+        let found = missing.flatMap { CertificateJob.names(of: $0) }.compactMap { best[$0] }
+        return Dictionary(found.map { ($0.name, $0) }) { first, _ in first }
+    }
+}

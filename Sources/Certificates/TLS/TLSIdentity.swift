@@ -1,0 +1,159 @@
+package import ApusConfiguration
+import Base
+import HTTPWire
+import NIOSSL
+
+/// A certificate with its chain and its key, read from its files.
+package struct TLSIdentity: Sendable {
+    /// The source files.
+    package let files: CertificateFiles
+    let chain: [NIOSSLCertificate]
+    let key: NIOSSLPrivateKey
+    /// The lowercase names, including wildcards, that the certificate covers.
+    ///
+    /// An ACME certificate may also cover IP addresses.
+    var names: [String]
+    /// The expiry in Unix seconds.
+    package let notAfter: Int
+    let keyKind: CertificateKeyTypes
+
+    /// Reads the files; blocks.
+    ///
+    /// - Throws: ``TLSFileError`` when a file is unusable or the key is another certificate's.
+    init(_ files: CertificateFiles) throws(TLSFileError) {
+        self.files = files
+        self.chain = try Self.chain(of: files.certificate)
+        self.key = try Self.key(of: files.key)
+        guard let leaf = self.chain.first else { throw Self.noCertificate(files.certificate) }
+        self.names = leaf.hostNames
+        (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
+        try self.verifyKeyMatches()
+    }
+
+    /// Loads an in-memory certificate, or returns nil if it is invalid.
+    ///
+    /// `name` identifies it in reports.
+    init?(name: String, chain: [UInt8], key: [UInt8]) { self.init(displayName: "auto:\(name)", chain: chain, key: key) }
+
+    /// Loads an inline certificate, or returns nil if it is invalid.
+    init?(_ supplied: SuppliedCertificate) {
+        self.init(displayName: supplied.name, chain: supplied.chain, key: supplied.key)
+    }
+
+    private init?(displayName name: String, chain: [UInt8], key: [UInt8]) {
+        guard let chain = try? NIOSSLCertificate.fromPEMBytes(chain), let leaf = chain.first,
+            let key = try? NIOSSLPrivateKey(bytes: key, format: .pem)
+        else { return nil }
+        self.files = CertificateFiles(certificate: name, key: name)
+        self.chain = chain
+        self.key = key
+        let addresses = leaf.addresses
+        self.names = addresses.isEmpty ? leaf.hostNames : leaf.alternativeHostNames + addresses
+        (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
+        do { try self.verifyKeyMatches() } catch { return nil }
+    }
+
+    /// Reads the certificates of a PEM file, which must contain at least one.
+    static func chain(of path: String) throws(TLSFileError) -> [NIOSSLCertificate] {
+        let content = try FileContent(path: path)
+        let chain = (try? NIOSSLCertificate.fromPEMBytes(content.bytes)) ?? []
+        guard !chain.isEmpty else { throw self.noCertificate(path) }
+        return chain
+    }
+
+    /// The private key of a PEM file.
+    static func key(of path: String) throws(TLSFileError) -> NIOSSLPrivateKey {
+        let content = try FileContent(path: path)
+        guard let key = try? NIOSSLPrivateKey(bytes: content.bytes, format: .pem) else {
+            throw TLSFileError(path, "contains no readable PEM private key; use one without a passphrase")
+        }
+        return key
+    }
+
+    private static func noCertificate(_ path: String) -> TLSFileError {
+        TLSFileError(path, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
+    }
+
+    /// Verifies that the key matches the certificate by building a TLS context from both.
+    private func verifyKeyMatches() throws(TLSFileError) {
+        let mismatch = TLSFileError(
+            self.files.key,
+            "does not match the certificate in \(self.files.certificate); use that certificate's private key"
+        )
+        let together = TLSConfiguration.makeServerConfiguration(
+            certificateChain: self.chain.map { .certificate($0) },
+            privateKey: .privateKey(self.key)
+        )
+        guard (try? NIOSSLContext(configuration: together)) != nil else { throw mismatch }
+    }
+
+    /// The chain in NIOSSL's format.
+    var sources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
+
+    /// Whether names, certificates and key are the same, whatever files they are in.
+    func isSame(as other: TLSIdentity) -> Bool {
+        self.names == other.names && self.chain == other.chain && self.key == other.key
+    }
+
+    /// Returns an error if a certificate is expired or not yet valid.
+    ///
+    /// Times are Unix seconds.
+    static func validityError(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFileError? {
+        if now > notAfter { return TLSFileError(path, "expired on \(UTCDateFormat.format(notAfter)); renew it") }
+        if now < notBefore {
+            return TLSFileError(path, "is not valid before \(UTCDateFormat.format(notBefore)); wait, or set the clock")
+        }
+        return nil
+    }
+}
+
+extension NIOSSLCertificate {
+    fileprivate var keyKind: CertificateKeyTypes {
+        CertificateKeyTypes(publicKey: (try? self.extractPublicKey().toSPKIBytes()) ?? [])
+    }
+
+    /// The lowercase DNS subject alternative names, which alone identify the host (RFC 9525).
+    var alternativeHostNames: [String] {
+        self._subjectAlternativeNames().filter { $0.nameType == .dnsName }
+            .map { String(decoding: $0.contents, as: UTF8.self).lowercased() }
+    }
+
+    var addresses: [String] {
+        self._subjectAlternativeNames().filter { $0.nameType == .ipAddress }
+            .compactMap { ScopedAddress(bytes: Array($0.contents))?.text }
+    }
+
+    /// Whether the certificate is valid at `now`, in Unix seconds.
+    package func isValid(at now: Int) -> Bool { Int(self.notValidBefore) <= now && now <= Int(self.notValidAfter) }
+
+    /// DNS names of the certificate, lower case; its common name where it has none.
+    var hostNames: [String] {
+        let alternatives = self.alternativeHostNames
+        if !alternatives.isEmpty { return alternatives }
+        return self.subjectName.filter { $0.type == .commonName }.suffix(1).map { $0.value.lowercased() }
+    }
+}
+
+extension SuppliedBackendTLS {
+    /// The client certificate presented to backends, if any.
+    var identity: TLSIdentity? {
+        get throws(TLSFileError) {
+            guard let certificate = self.certificate else { return nil }
+            guard let identity = TLSIdentity(certificate) else {
+                throw TLSFileError(self.name, "needs a PEM certificate and its matching key; correct it")
+            }
+            return identity
+        }
+    }
+
+    /// The trusted CA certificates, if any.
+    var anchors: [NIOSSLCertificate]? {
+        get throws(TLSFileError) {
+            guard let text = self.caCertificates else { return nil }
+            guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
+                throw TLSFileError(self.name, "contains no PEM CA certificate; correct it")
+            }
+            return all
+        }
+    }
+}

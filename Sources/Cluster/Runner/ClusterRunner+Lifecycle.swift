@@ -1,0 +1,239 @@
+import Glibc
+import Gossip
+import Logging
+import NIOCore
+
+/// Startup and shutdown.
+extension ClusterRunner {
+    /// Attempts to find a port that is free for both transports.
+    private static let portAttempts = 16
+    /// The delay before reopening a failed socket.
+    private static let reopenDelay = TimeAmount.seconds(1)
+    /// The least time between two restarts of the gossip machine with a later epoch.
+    private static let restartInterval = Duration.seconds(1)
+
+    // MARK: Sockets
+
+    /// Opens both sockets on one address and port.
+    ///
+    /// - Returns: The address, with the port that the kernel chose.
+    func open(at wanted: SocketAddress) -> EventLoopFuture<SocketAddress> {
+        self.open(at: wanted, attemptsLeft: wanted.port == 0 ? Self.portAttempts : 1)
+    }
+
+    private func open(at wanted: SocketAddress, attemptsLeft: Int) -> EventLoopFuture<SocketAddress> {
+        let socket: GossipSocket
+        do {
+            socket = try GossipSocket(binding: wanted)
+        } catch {
+            return self.eventLoop.makeFailedFuture(ClusterError(binding: wanted, error))
+        }
+        let address = socket.localAddress
+        self.socket = socket
+        return self.server.listen(on: address).flatMap {
+            socket.read(on: self.eventLoop) { DatagramHandler(runner: self) }
+        }.map { address }.flatMapError { error in
+            socket.close()
+            self.server.close()
+            guard attemptsLeft > 1 else { return self.eventLoop.makeFailedFuture(ClusterError(binding: wanted, error)) }
+            return self.open(at: wanted, attemptsLeft: attemptsLeft - 1)
+        }
+    }
+
+    /// The UDP socket was closed by an error: opens it again.
+    func socketClosed() {
+        guard self.lifecycle == .running || self.lifecycle == .left, let address = self.socket?.localAddress else {
+            return
+        }
+        self.socket?.close()
+        self.log.write(.socket, .error, "cluster UDP socket failed; reopening it", [:], now: self.now)
+        self.eventLoop.scheduleTask(in: Self.reopenDelay) {
+            guard self.lifecycle == .running || self.lifecycle == .left else { return }
+            guard let socket = try? GossipSocket(binding: address) else { return self.socketClosed() }
+            self.socket = socket
+            socket.read(on: self.eventLoop) { DatagramHandler(runner: self) }.whenFailure { _ in self.socketClosed() }
+        }
+    }
+
+    // MARK: Startup
+
+    /// Starts gossiping with the overrides saved before the restart.
+    ///
+    /// Throws if there is no address to advertise.
+    func start(bound: SocketAddress, saved: [BackendOverride]) throws(ClusterError) {
+        guard self.lifecycle == .idle else { return }
+        guard let addresses = self.chooseAddresses(bound: bound) else { throw .nothingToAdvertise }
+        self.addresses = addresses
+        self.savedOverrides = saved
+        self.lifecycle = .running
+        self.logger.notice(
+            "gossiping",
+            metadata: [
+                "address": "\(bound.text)", "advertise": "\(addresses.text)",
+                "key_id": "\(self.sealer.keyID?.description ?? "none")",
+            ]
+        )
+        if self.sealer.keyID == nil {
+            self.logger.warning("the cluster is insecure: anyone who can reach its port can forge messages")
+        }
+        self.startMachine()
+        self.startTicking()
+    }
+
+    /// Starts a standalone node as an unreachable cluster of one.
+    func startStandalone(saved: [BackendOverride]) {
+        guard self.lifecycle == .idle else { return }
+        self.savedOverrides = saved
+        self.lifecycle = .running
+        self.startMachine()
+    }
+
+    private func chooseAddresses(bound: SocketAddress) -> LocalGossipAddresses? {
+        LocalGossipAddresses(
+            bound: bound,
+            advertise: self.settings.advertise,
+            seeds: self.seeds.found,
+            isOnThisHost: { self.seeds.isOnThisHost($0) }
+        )
+    }
+
+    /// Reselects the advertised addresses, unless one is configured, and announces any change.
+    ///
+    /// Addresses that the host still has are kept unless another has a stronger
+    /// ``LocalGossipAddresses/SelectionReason``.
+    func refreshAddresses() {
+        guard self.lifecycle == .running, let before = self.addresses, before.reason < .configured,
+            let chosen = self.chooseAddresses(bound: before.bound)
+        else { return }
+        let addresses = chosen.keeping(before, hostAddresses: self.seeds.hostAddresses)
+        self.addresses = addresses
+        guard addresses.all != before.all else { return }
+        self.logger.notice("advertised address changed", metadata: ["advertise": "\(addresses.text)"])
+        self.feed(.addresses(addresses.all))
+    }
+
+    private func startMachine() {
+        guard let address = self.addresses?.advertised ?? SeedTable.unknown else { return }
+        var settings = self.settings.gossip
+        if let addresses = self.addresses {
+            settings.versions = addresses.versions
+        } else {
+            (settings.nameMax, settings.discoveryTimeout) = (.max, .zero)
+        }
+        self.machine = GossipMachine(
+            local: self.local,
+            address: address,
+            metadata: self.metadata,
+            settings: settings,
+            seed: UInt64.random(in: .min ... .max)
+        )
+        if let addresses = self.addresses { self.feed(.addresses(addresses.all)) }
+        self.feed(.restored(self.savedOverrides))
+        if let digest = self.certificateDigest { self.feed(.certificates(digest: digest)) }
+        // When the machine is restarted, the members that the former one knew are asked as well: there may be no seeds.
+        let former = (self.view?.live ?? []).filter { $0.identity.name != self.local.name }
+            .flatMap { [$0.address] + $0.otherAddresses }
+        let seeds = self.addresses.map { self.seeds.addresses(for: $0) + former.filter($0.canReach) } ?? []
+        self.hasFormerMembers = !former.isEmpty
+        self.feed(.start(seeds: seeds))
+        self.areHealthReportsStale = true
+    }
+
+    /// Restarts the gossip machine with an epoch later than the one that the cluster remembers for this node's name.
+    func restartWithNewEpoch(after holder: MemberIdentity) {
+        guard self.lifecycle == .running else { return }
+        if let restartedAt, self.now - restartedAt < Self.restartInterval {
+            let pause = TimeAmount(Self.restartInterval)
+            self.eventLoop.scheduleTask(in: pause) { self.restartWithNewEpoch(after: holder) }
+            return
+        }
+        guard holder.epoch < Self.epochMax else {
+            self.log.write(
+                .epochChange,
+                .error,
+                "the cluster has a start time in the far future for this node's name: rename the node",
+                ["name": "\(holder.name)", "epoch": "\(holder.epoch)"],
+                now: self.now
+            )
+            return
+        }
+        self.restartedAt = self.now
+        let epoch = MemberIdentity.epoch(beginningAt: max(self.wallClock(), holder.epoch + 1))
+        self.log.write(
+            .epochChange,
+            .warning,
+            "the cluster has a later start time for this node; rejoining with a new epoch: check the clock",
+            ["epoch": "\(epoch)", "remembered": "\(holder.epoch)"],
+            now: self.now
+        )
+        self.restartMachine(as: MemberIdentity(name: self.local.name, epoch: epoch))
+    }
+
+    /// Replaces the gossip machine by one with a new identity, which makes this a new node to the others.
+    func restartMachine(as local: MemberIdentity) {
+        self.local = local
+        self.client.cancelAll()
+        self.queryClient.failAll()
+        self.dropPendingEvents()
+        for member in self.view?.live ?? [] where member.identity.name != self.local.name {
+            self.forget(member.identity)
+        }
+        self.sealer.begin(as: self.local)
+        self.opener.begin(as: self.local)
+        self.startMachine()
+    }
+
+    /// The latest epoch that members accept.
+    private static let epochMax: UInt64 = 1 << 47 - 1
+
+    // MARK: Keys
+
+    /// Replaces the keys for sealing and opening.
+    func replaceKeys(_ ring: KeyRing) {
+        let before = self.sealer.keyID
+        self.sealer.replaceKeys(ring)
+        self.opener.replaceKeys(ring)
+        let metadata: Logger.Metadata = ["key_id": "\(ring.sealing.id)", "keys": "\(ring.keys.count)"]
+        if before != ring.sealing.id {
+            self.logger.notice("active cluster key changed", metadata: metadata)
+        } else {
+            self.logger.info("cluster keys reloaded", metadata: metadata)
+        }
+    }
+
+    // MARK: Shutdown
+
+    /// Announces that this node leaves.
+    ///
+    /// - Returns: Whether there were other live members.
+    func leave() -> Bool {
+        guard self.lifecycle == .running else { return false }
+        let others = self.view?.live.contains { $0.identity.name != self.local.name } ?? false
+        self.feed(.leave)
+        self.lifecycle = .left
+        self.stopTicking()
+        self.logger.notice("left the cluster")
+        return others
+    }
+
+    func close() {
+        guard self.lifecycle != .closed else { return }
+        self.lifecycle = .closed
+        self.stopTicking()
+        self.stopTimer()
+        self.seedLookup.close()
+        self.client.cancelAll()
+        self.queryClient.failAll()
+        self.server.close()
+        self.socket?.close()
+        for question in self.nameWaiters.keys { self.completeLookup(nil, for: question) }
+        for name in self.certificateRequests.keys { self.completeCertificateRequest(nil, of: name) }
+    }
+}
+
+extension ClusterError {
+    fileprivate init(binding address: SocketAddress, _ error: any Error) {
+        let reason = (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"
+        self = .cannotBind(address: address.text, reason: reason)
+    }
+}

@@ -1,0 +1,136 @@
+/// The configuration contributed by one object of a dynamic source, such as a container or an Ingress.
+package struct ConfigurationFragment: Sendable, Equatable {
+    /// The object's unique, human-readable name, such as `container shop-web-1`.
+    package var origin: String
+    /// The object's creation time in Unix seconds; the older fragment wins a conflict.
+    package var created: Int
+    private var sections: Sections
+    package var source = FragmentSource.docker
+    /// The suffix of the pool names; nil uses the last word of the origin.
+    package var explicitScope: String?
+    /// The backend list that the source supplies for each pool without `backends`, by pool name.
+    package var backendLists: [String: String] = [:]
+    package var certificates: [SuppliedCertificate] = []
+    /// The CAs and client certificate for each pool with `tls`, by pool name.
+    package var backendTrust: [String: SuppliedBackendTLS] = [:]
+    /// The hosts that a `tls: auto` listener orders certificates for; nil for all hosts of the routes.
+    package var acmeHosts: [String]?
+    /// Maps each regex generated from a path to that path, which determines the route's ownership and rank.
+    package var originalPaths: [String: String] = [:]
+    /// Whether all routes count a client's requests against one limit.
+    package var sharesLimits = false
+    /// Whether the node's operator wrote the fragment, which may then set the listeners' trusted proxies.
+    package var isOperatorOwned = false
+
+    /// The listeners that the fragment opens.
+    package var dynamicListeners: [DynamicListener] = []
+    /// The ``DynamicListener/template`` of each dynamic listener that gets the routes, by listener name.
+    ///
+    /// If not empty, static listeners get none of the routes.
+    package var listenerTemplates: [String: String] = [:]
+
+    /// The body of the 503 response from routes whose rules cannot be applied.
+    package static let blockedRouteBody = "The configuration of this site has an error.\n"
+
+    /// As in the file: `pools` by name, and `listeners` by name with `routes`.
+    private enum Sections: Equatable {
+        case tree(ConfigurationTree)
+        /// For sources that have thousands of parts.
+        case settings(PackedSettings)
+    }
+
+    /// Creates a fragment whose values have source locations.
+    package init(origin: String, created: Int, tree: ConfigurationTree) {
+        (self.origin, self.created, self.sections) = (origin, created, .tree(tree))
+    }
+
+    package init(origin: String, created: Int, settings: Settings) {
+        (self.origin, self.created, self.sections) = (origin, created, .settings(PackedSettings(settings)))
+    }
+
+    package var tree: ConfigurationTree {
+        switch sections {
+        case .tree(let tree): tree
+        case .settings(let packed):
+            ConfigurationTree(.mapping(packed.settings)) { _ in SourceLocation(line: 0, column: 1) }
+        }
+    }
+
+    package var age: FragmentAge { FragmentAge(created: created, origin: origin) }
+
+    /// The suffix of the pool names.
+    var scope: String {
+        explicitScope ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+    }
+}
+
+/// The sort key of fragments: oldest first, then by origin.
+package struct FragmentAge: Comparable, Sendable {
+    var created: Int
+    var origin: String
+
+    package static func < (one: Self, other: Self) -> Bool {
+        (one.created, one.origin) < (other.created, other.origin)
+    }
+}
+
+/// Fragments by origin.
+package typealias FragmentTable = ShardedTable<ConfigurationFragment>
+
+extension FragmentTable {
+    package init(_ fragments: [ConfigurationFragment]) {
+        self.init()
+        for fragment in fragments { self[fragment.origin] = fragment }
+    }
+}
+
+/// A dynamic source of pools and routes; the raw value is its configuration section.
+package enum FragmentSource: String, Sendable, CaseIterable {
+    case docker, kubernetes
+}
+
+/// The current contribution of one dynamic source.
+package struct SourceState: Sendable, Equatable {
+    package var fragments: FragmentTable
+    /// Errors and warnings about input that the source ignored.
+    package var diagnostics: [FragmentError]
+    /// Why the source cannot report changes; nil while it can.
+    package var watchError: String?
+
+    package init(fragments: [ConfigurationFragment] = [], diagnostics: [FragmentError] = [], watchError: String? = nil)
+    {
+        (self.fragments, self.diagnostics, self.watchError) = (FragmentTable(fragments), diagnostics, watchError)
+    }
+}
+
+/// A certificate supplied by a dynamic source.
+package struct SuppliedCertificate: Sendable, Hashable {
+    /// A unique, human-readable name, such as `secret shop/web-tls`.
+    package var name: String
+    /// PEM: the leaf certificate, then its intermediates.
+    package var chain: [UInt8]
+    /// PEM; never logged.
+    package var key: [UInt8]
+    /// The SNI names to serve the certificate for, regardless of its SANs, so that it cannot capture other hosts.
+    ///
+    /// Empty for the default certificate.
+    package var hosts: [String]
+
+    package init(name: String, chain: [UInt8], key: [UInt8], hosts: [String]) {
+        (self.name, self.chain, self.key, self.hosts) = (name, chain, key, hosts)
+    }
+}
+
+/// Backend TLS material supplied by a dynamic source.
+package struct SuppliedBackendTLS: Sendable, Hashable {
+    /// A human-readable name, such as `secret shop/backends`.
+    package var name: String
+    /// PEM: the CAs that verify backend certificates; nil disables verification.
+    package var caCertificates: [UInt8]?
+    /// The maximum number of intermediate CAs; nil for no limit.
+    package var depth: Int?
+    /// The client certificate presented to backends, if any.
+    package var certificate: SuppliedCertificate?
+
+    package init(name: String) { self.name = name }
+}

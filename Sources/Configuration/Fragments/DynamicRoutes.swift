@@ -1,0 +1,194 @@
+/// Merges the routes from dynamic sources with a listener's static routes.
+///
+/// Static routes come first, except for a final catch-all. Dynamic routes are ordered by specificity: exact host, host
+/// pattern, any host, then longest path.
+///
+/// An ``DynamicListener`` uses Gateway API precedence, and objects may share a host and path.
+///
+/// Routes for different exact hosts never match the same request, so each ``RouteBucket`` is sorted separately.
+struct DynamicRoutes {
+    /// The maximum number of routes per listener, static and dynamic.
+    static let limit = 65_536
+
+    private let listener: String
+    private let isDynamicListener: Bool
+    private let ordersCertificates: Bool
+    /// The static catch-all route; empty if there is none.
+    private var catchAll: [RouteGroup] = []
+    /// The hosts and paths that static routes match unconditionally.
+    private var staticClaims: Set<RouteClaim> = []
+    private var buckets = [RouteBucket](repeating: RouteBucket(), count: RouteGroup.wildcardBucket + 1)
+    /// Indices of the buckets that have changed.
+    private var staleBuckets: Set<Int> = []
+    /// The number of fragments that request a certificate, by host.
+    private var certificateRequests = ShardedTable<Int>()
+    /// The hosts whose count changed since the last update, and whether each was requested then.
+    private var previouslyRequested: [String: Bool] = [:]
+    private var addedCount = 0
+    /// How many routes may be added.
+    private let capacity: Int
+
+    /// `listener` is a static listener or the initial state of an ``DynamicListener``.
+    init(to listener: Listener, isDynamicListener: Bool) {
+        (self.listener, self.isDynamicListener, capacity) = (
+            listener.name, isDynamicListener, Self.limit - listener.routes.count
+        )
+        ordersCertificates = listener.tls?.ordersForRouteHosts == true
+        let first = listener.leadingRoutes
+        if var route = listener.routes.dropFirst(first.count).first {
+            // Count the route under a fixed name: dynamic routes shift its index, differently on each node.
+            route.limitScope = "\(first.count)"
+            catchAll = [RouteGroup(bucket: RouteGroup.wildcardBucket, routes: [route])]
+        }
+        for route in first
+        where route.match.hasOnlyHostAndPath && route.schemeOnlyRedirect == nil && !route.hasMappedTarget {
+            staticClaims.formUnion(RouteClaim.all(of: route.match))
+        }
+    }
+
+    /// The groups as of the last ``update(poolIndex:)``; see ``Listener/dynamicRoutes``.
+    var groups: [RouteGroup] { addedCount == 0 ? [] : buckets.flatMap(\.groups) + catchAll }
+
+    // MARK: Fragments
+
+    func hasCapacity(for fragment: ParsedFragment) -> Bool { addedCount + count(of: fragment) <= capacity }
+
+    mutating func add(_ fragment: ParsedFragment) {
+        addedCount += count(of: fragment)
+        countCertificateRequests(of: fragment, by: 1)
+        forEachEntry(fragment) { $0.insert($1) }
+    }
+
+    mutating func remove(_ fragment: ParsedFragment) {
+        addedCount -= count(of: fragment)
+        countCertificateRequests(of: fragment, by: -1)
+        forEachEntry(fragment) { $0.remove($1) }
+    }
+
+    /// Invalidates a fragment's routes after the index of one of its pools changed.
+    mutating func renumber(_ fragment: ParsedFragment) { forEachEntry(fragment) { $0.invalidate($1) } }
+
+    /// Calls `body` for each host of each of the fragment's routes on this listener.
+    private mutating func forEachEntry(_ read: ParsedFragment, _ body: (inout RouteBucket, RouteBucket.Entry) -> Void) {
+        for (number, (name, route)) in read.content.routes.enumerated() where name == listener {
+            for (host, claim) in RouteClaim.all(of: route.match, writtenPaths: read.fragment.originalPaths).enumerated()
+            {
+                let entry = RouteBucket.Entry(
+                    parsed: read,
+                    claim: claim.hashValue,
+                    rank: isDynamicListener
+                        ? RouteRank(claim, opened: route.match, of: read.fragment) : RouteRank(claim),
+                    route: Int32(number),
+                    host: Int32(host)
+                )
+                let index = RouteGroup.bucket(of: claim.host)
+                body(&buckets[index], entry)
+                staleBuckets.insert(index)
+            }
+        }
+    }
+
+    private mutating func countCertificateRequests(of read: ParsedFragment, by step: Int) {
+        for host in read.fragment.acmeHosts ?? [] where ordersCertificates {
+            let count = certificateRequests[host] ?? 0
+            previouslyRequested[host] = previouslyRequested[host] ?? (count > 0)
+            certificateRequests[host] = count + step > 0 ? count + step : nil
+        }
+    }
+
+    /// A route counts once for all its exact hosts, and once for each wildcard.
+    private func count(of fragment: ParsedFragment) -> Int {
+        fragment.content.routes.filter { $0.listener == listener }.reduce(0) { sum, added in
+            let hosts = added.route.match.hosts
+            let wildcards = hosts.count { RouteGroup.bucket(of: $0) == RouteGroup.wildcardBucket }
+            return sum + wildcards + (hosts.isEmpty || wildcards < hosts.count ? 1 : 0)
+        }
+    }
+
+    // MARK: Groups
+
+    /// Rebuilds the groups whose fragments changed, and returns whether their rejections and ACME hosts changed.
+    ///
+    /// `poolIndex` maps a pool name to its index in the merged configuration.
+    mutating func update(poolIndex: (String) -> Int) -> (refusals: Bool, orderedHosts: Bool) {
+        for (host, wasWanted) in previouslyRequested where wasWanted != (certificateRequests[host] != nil) {
+            let index = RouteGroup.bucket(of: .exact(host))
+            buckets[index].invalidateAll()
+            staleBuckets.insert(index)
+        }
+        var differ = (refusals: false, orderedHosts: false)
+        for index in staleBuckets {
+            var bucket = buckets[index]
+            bucket.update { makeGroup(of: $0, in: index, owners: $1, poolIndex: poolIndex) }
+            let (before, after) = (buckets[index].groups, bucket.groups)
+            if before.flatMap(\.rejections) != after.flatMap(\.rejections) { differ.refusals = true }
+            if before.flatMap(\.acmeHosts) != after.flatMap(\.acmeHosts) { differ.orderedHosts = true }
+            buckets[index] = bucket
+        }
+        (staleBuckets, previouslyRequested) = ([], [:])
+        return differ
+    }
+
+    /// For `owners`, see ``RouteBucket/update(_:)``.
+    private func makeGroup(
+        of entries: [RouteBucket.Entry],
+        in bucket: Int,
+        owners: [Int: ParsedFragment],
+        poolIndex: (String) -> Int
+    ) -> RouteGroup {
+        var (routes, rejections, ordered) = ([Route](), [SortableFragmentError](), [String: FragmentAge]())
+        routes.reserveCapacity(entries.count)
+        var rest = entries[...]
+        while let first = rest.first {
+            // Rank each host pattern separately, so that a broad one never precedes another object's narrower one.
+            let own = bucket == RouteGroup.wildcardBucket ? rest.prefix(1) : rest.prefix(while: first.hasSameRoute)
+            rest = rest.dropFirst(own.count)
+            let read = first.parsed
+            var route = read.renumbered(read.content.routes[Int(first.route)].route, by: poolIndex)
+            let claims = RouteClaim.all(of: route.match, writtenPaths: read.fragment.originalPaths)
+            var (free, reason) = ([Route.Host?](), String?.none)
+            for entry in own {
+                let claim = claims[Int(entry.host)]
+                let other = rejection(of: claim, by: read, oldest: owners[entry.claim])
+                if other == nil { free.append(claim.host) } else { reason = reason ?? other }
+            }
+            if let reason {
+                rejections.append(
+                    SortableFragmentError(
+                        FragmentError(origin: read.fragment.origin, path: "", message: reason),
+                        of: read.fragment
+                    )
+                )
+            }
+            guard !free.isEmpty else { continue }
+            if free.count < claims.count { route.match.hosts = free.compactMap(\.self) }
+            routes.append(route)
+            guard ordersCertificates else { continue }
+            for case .exact(let host) in route.match.hosts
+            where read.fragment.acmeHosts == nil || certificateRequests[host] != nil {
+                ordered[host] = min(read.fragment.age, ordered[host] ?? read.fragment.age)
+            }
+        }
+        let hosts = ordered.map { RouteGroup.ACMEHost(age: $1, host: $0) }.sorted()
+        return RouteGroup(bucket: bucket, routes: routes, rejections: rejections, acmeHosts: hosts)
+    }
+
+    /// The reason why a fragment may not claim a host and path; nil if it may.
+    private func rejection(of claim: RouteClaim, by fragment: ParsedFragment, oldest: ParsedFragment?) -> String? {
+        guard !isDynamicListener else { return nil }
+        let owner =
+            isTaken(claim) ? "the node's own configuration" : oldest === fragment ? nil : oldest?.fragment.origin
+        return owner.map { "\(claim.text) already belongs to \($0); change one of them" }
+    }
+
+    /// Whether a static route claims this host and path; a route for a whole host claims all its paths.
+    private func isTaken(_ claim: RouteClaim) -> Bool {
+        guard !staticClaims.isEmpty else { return false }
+        let whole = RouteClaim(host: claim.host, regex: claim.regex, path: nil)
+        return [claim, whole, RouteClaim(host: nil, path: claim.path)].contains(where: staticClaims.contains)
+    }
+}
+
+extension Route.Match {
+    fileprivate var hasOnlyHostAndPath: Bool { self == Self(hosts: hosts, path: path) }
+}

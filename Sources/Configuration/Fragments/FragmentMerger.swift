@@ -1,0 +1,120 @@
+/// Merges fragments from dynamic sources into the static configuration.
+///
+/// It caches earlier results, so the cost of an update is proportional to the change. Copies are cheap.
+package struct FragmentMerger {
+    private var sources: [FragmentTable] = []
+    /// Keyed by origin.
+    private var parsed = ShardedTable<ParsedFragment>()
+    /// The listener settings that the cached fragments were parsed with.
+    private var listeners: [FragmentSource: FragmentContent.OpenListeners] = [:]
+    private var merged: MergedFragments?
+    private var recentRoutes = RecentValues<Route.Options>()
+    private var recentPools = RecentValues<Pool.Options>()
+    private let host: String?
+
+    /// `host` prefixes containers' backend names across the cluster, since other hosts' engines assign the same
+    /// addresses.
+    package init(host: String? = nil) { self.host = host }
+
+    /// Merges all fragments into the static configuration.
+    ///
+    /// An error in one fragment affects nothing else.
+    ///
+    /// - Parameters:
+    ///   - sources: All current fragments of each source; any others are removed.
+    ///   - file: The static configuration.
+    ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
+    ///   - checkFile: Returns the problems with a password hash or certificate.
+    /// - Returns: The merged configuration and the fragments' errors and warnings.
+    package mutating func merge(
+        _ sources: FragmentTable...,
+        to file: Configuration,
+        checkRegex: (String) -> String?,
+        checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] }
+    ) -> (configuration: Configuration, faults: [FragmentError]) {
+        var listeners: [FragmentSource: FragmentContent.OpenListeners] = [:]
+        for source in FragmentSource.allCases {
+            for listener in file.listeners(of: source) {
+                listeners[source, default: [:]][listener.name] = listener.access
+            }
+        }
+        if listeners != self.listeners || sources.count != self.sources.count {
+            (parsed, merged, self.sources) = (ShardedTable(), nil, sources.map { _ in FragmentTable() })
+        }
+        var (removed, inserted) = ([ParsedFragment](), [ParsedFragment]())
+        for (present, former) in zip(sources, self.sources) {
+            for origin in present.names(differingFrom: former) {
+                if let old = parsed[origin] { removed.append(old) }
+                parsed[origin] = nil
+                guard let fragment = present[origin], let own = listeners[fragment.source] else { continue }
+                let open =
+                    fragment.listenerTemplates.isEmpty ? own : fragment.listenerTemplates.compactMapValues { own[$0] }
+                inserted.append(
+                    read(
+                        fragment,
+                        as: FragmentContent(fragment, for: open, checkRegex: checkRegex, checkFile: checkFile)
+                    )
+                )
+                parsed[origin] = inserted.last
+            }
+        }
+        (self.sources, self.listeners) = (sources, listeners)
+        let kept = merged.take().flatMap { $0.file == file ? $0.replacing(removed, by: inserted, among: parsed) : nil }
+        let whole = kept ?? MergedFragments(parsed, to: file)
+        merged = whole
+        return (whole.configuration, whole.diagnostics)
+    }
+
+    /// Interns the options of routes and pools, and records each pool's origin.
+    private mutating func read(_ fragment: ConfigurationFragment, as content: FragmentContent) -> ParsedFragment {
+        var content = content
+        for index in content.routes.indices { recentRoutes.share(&content.routes[index].route.options) }
+        for index in content.pools.indices {
+            recentPools.share(&content.pools[index].options)
+            content.pools[index].origin = fragment.origin
+            guard let host, fragment.source == .docker else { continue }
+            for backendIndex in content.pools[index].backends.indices {
+                content.pools[index].backends[backendIndex].name =
+                    "\(host)/\(content.pools[index].backends[backendIndex].name)"
+            }
+        }
+        return ParsedFragment(fragment, content)
+    }
+}
+
+/// A fragment with its parsed content; a class, so that successive tables share it.
+final class ParsedFragment: Equatable, Sendable {
+    let fragment: ConfigurationFragment
+    let content: FragmentContent
+
+    init(_ fragment: ConfigurationFragment, _ content: FragmentContent) {
+        (self.fragment, self.content) = (fragment, content)
+    }
+
+    static func == (one: ParsedFragment, other: ParsedFragment) -> Bool { one === other }
+
+    /// Returns a route with the pool indices of the merged configuration, which `poolIndex` looks up by name.
+    func renumbered(_ route: Route, by poolIndex: (String) -> Int) -> Route {
+        func index(_ own: Int) -> Int {
+            own < FragmentContent.firstPoolIndex
+                ? own : poolIndex(content.pools[own - FragmentContent.firstPoolIndex].name)
+        }
+        var changed = route
+        switch route.target {
+        case .pool(let pool): changed.target = .pool(index(pool))
+        case .split(let shares, let key):
+            let renumbered = shares.map {
+                Route.WeightedTarget(pool: $0.pool.map(index), status: $0.status, weight: $0.weight)
+            }
+            changed.target = .split(renumbered, key: key)
+        // A map target refers only to static pools.
+        case .named, .redirect, .respond: break
+        }
+        if let mirror = route.mirror { changed.mirror?.pool = index(mirror.pool) }
+        if case .forwardAuth(var service) = route.authentication, service.pool >= FragmentContent.firstPoolIndex {
+            service.pool = index(service.pool)
+            changed.authentication = .forwardAuth(service)
+        }
+        return changed
+    }
+}

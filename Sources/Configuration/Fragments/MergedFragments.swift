@@ -1,0 +1,209 @@
+/// The static configuration merged with the pools, routes and certificates of fragments.
+///
+/// Pool indices stay stable, except that the last pools move to fill gaps, so successive configurations share all
+/// unchanged data.
+struct MergedFragments {
+    /// The maximum number of pools per node, static and dynamic.
+    private static let poolLimit = 16_384
+
+    let file: Configuration
+    private(set) var configuration: Configuration
+    private(set) var diagnostics: [FragmentError] = []
+    /// Keyed by listener index.
+    private var routes: [Int: DynamicRoutes] = [:]
+    /// Keyed by pool name.
+    private var poolIndices = ShardedTable<Int>()
+    /// The fragments with diagnostics and those with certificates, keyed by origin.
+    private var withDiagnostics = ShardedTable<ParsedFragment>()
+    private var withCertificates = ShardedTable<ParsedFragment>()
+    /// The errors of fragments that were rejected entirely.
+    private var rejections: [SortableFragmentError] = []
+    /// Warnings about hosts that get no ACME certificate, keyed by listener index.
+    private var tlsWarnings: [Int: FragmentError] = [:]
+
+    /// Merges all fragments from scratch.
+    init(_ fragments: ShardedTable<ParsedFragment>, to file: Configuration) {
+        (self.file, configuration) = (file, file)
+        let all = Self.sortedByAge(fragments)
+        let open = Set(FragmentSource.allCases.flatMap(file.listeners(of:)).map(\.name))
+        for (index, listener) in file.listeners.enumerated() where open.contains(listener.name) {
+            routes[index] = DynamicRoutes(to: listener, isDynamicListener: false)
+            for proxies in all.compactMap({ $0.content.downstreamProxies[listener.name] }) {
+                configuration.listeners[index].acceptProxy += proxies.acceptProxy
+                configuration.listeners[index].trustedProxies += proxies.trustedProxies
+            }
+        }
+        // The template listeners are now complete, including their trusted proxies.
+        let models = configuration.listeners
+        for opened in all.flatMap(\.fragment.dynamicListeners).sorted(by: { $0.port < $1.port }) {
+            guard let model = models.first(where: { $0.name == opened.template }) else { continue }
+            let listener = opened.makeListener(like: model)
+            routes[configuration.listeners.count] = DynamicRoutes(to: listener, isDynamicListener: true)
+            configuration.listeners.append(listener)
+        }
+        for (index, pool) in file.pools.enumerated() { poolIndices[pool.name] = index }
+        replace([], by: all, among: fragments)
+    }
+
+    /// Replaces some fragments incrementally, or returns nil if a full merge is needed.
+    ///
+    /// That happens if listeners change, or while a fragment is rejected, since any change may make room for it.
+    /// `fragments` is the full table after the change.
+    consuming func replacing(
+        _ removed: [ParsedFragment],
+        by inserted: [ParsedFragment],
+        among fragments: ShardedTable<ParsedFragment>
+    ) -> Self? {
+        let changesListeners = (removed + inserted).contains {
+            !$0.fragment.dynamicListeners.isEmpty || !$0.content.downstreamProxies.isEmpty
+        }
+        guard rejections.isEmpty, !changesListeners else { return nil }
+        replace(Self.sortedByAge(removed), by: Self.sortedByAge(inserted), among: fragments)
+        return rejections.isEmpty ? self : nil
+    }
+
+    private static func sortedByAge(_ fragments: some Sequence<ParsedFragment>) -> [ParsedFragment] {
+        fragments.sorted { $0.fragment.age < $1.fragment.age }
+    }
+
+    /// Both lists are sorted oldest first.
+    private mutating func replace(
+        _ removed: [ParsedFragment],
+        by inserted: [ParsedFragment],
+        among fragments: ShardedTable<ParsedFragment>
+    ) {
+        var freed: [String: Int] = [:]
+        for old in removed {
+            for index in Array(routes.keys) { routes[index]?.remove(old) }
+            for pool in old.content.pools { (freed[pool.name], poolIndices[pool.name]) = (poolIndices[pool.name], nil) }
+            (withDiagnostics[old.fragment.origin], withCertificates[old.fragment.origin]) = (nil, nil)
+        }
+        for new in inserted {
+            if !new.content.diagnostics.isEmpty { withDiagnostics[new.fragment.origin] = new }
+            if new.hasCertificates { withCertificates[new.fragment.origin] = new }
+            if let reason = rejection(of: new, poolCount: configuration.pools.count - freed.count) {
+                rejections.append(
+                    SortableFragmentError(
+                        FragmentError(origin: new.fragment.origin, path: "", message: reason),
+                        of: new.fragment
+                    )
+                )
+                continue
+            }
+            for index in Array(routes.keys) { routes[index]?.add(new) }
+            for pool in new.content.pools {
+                put(pool, at: freed.removeValue(forKey: pool.name) ?? configuration.pools.count)
+            }
+        }
+        closeGaps(at: Array(freed.values), among: fragments)
+        let (before, after) = (removed.filter(\.hasCertificates), inserted.filter(\.hasCertificates))
+        if !before.elementsEqual(
+            after,
+            by: { $0.fragment.age == $1.fragment.age && $0.content.certificates == $1.content.certificates }
+        ) {
+            supplyCertificates()
+        }
+        let diagnosticsChanged = updateRoutes()
+        if diagnosticsChanged || !rejections.isEmpty || Self.diagnostics(of: removed) != Self.diagnostics(of: inserted)
+        {
+            collectDiagnostics()
+        }
+    }
+
+    /// The reason to reject a whole fragment; nil if it is accepted.
+    private func rejection(of fragment: ParsedFragment, poolCount: Int) -> String? {
+        if let pool = fragment.content.pools.first(where: { poolIndices[$0.name] != nil }) {
+            return "the pool \(pool.name) is already defined elsewhere; rename one of them"
+        }
+        guard poolCount + fragment.content.pools.count <= Self.poolLimit else {
+            return "is ignored: a node has at most \(Self.poolLimit) pools"
+        }
+        return routes.values.allSatisfy { $0.hasCapacity(for: fragment) }
+            ? nil : "is ignored: a listener has at most \(DynamicRoutes.limit) routes"
+    }
+
+    // MARK: Pools
+
+    private mutating func put(_ pool: Pool, at index: Int) {
+        configuration.pools.put(pool, at: index)
+        poolIndices[pool.name] = index
+    }
+
+    /// Moves the last pools to indices that have become free.
+    private mutating func closeGaps(at indices: [Int], among fragments: ShardedTable<ParsedFragment>) {
+        for gap in indices.sorted(by: >) {
+            let last = configuration.pools.count - 1
+            if gap < last {
+                let pool = configuration.pools[last]
+                put(pool, at: gap)
+                if let owner = pool.origin.flatMap({ fragments[$0] }) {
+                    for index in Array(routes.keys) { routes[index]?.renumber(owner) }
+                }
+            }
+            configuration.pools.truncate(to: last)
+        }
+    }
+
+    // MARK: Listeners
+
+    /// Updates the listeners' routes and returns whether the diagnostics may have changed.
+    private mutating func updateRoutes() -> Bool {
+        var diagnosticsChanged = false
+        let poolIndices = poolIndices
+        for index in Array(routes.keys) {
+            let differ = routes[index]?.update { name in
+                guard let index = poolIndices[name] else { preconditionFailure("a route's pool was not added") }
+                return index
+            }
+            configuration.listeners[index].dynamicRoutes = routes[index]?.groups ?? []
+            if differ?.refusals == true { diagnosticsChanged = true }
+            guard differ?.orderedHosts == true else { continue }
+            let hosts = configuration.listeners[index].dynamicRoutes.flatMap(\.acmeHosts).sorted()
+            let origin = "listener \(configuration.listeners[index].name)"
+            let diagnostic = configuration.listeners[index].updateACMEHosts(and: hosts.map { .exact($0.host) }).map {
+                FragmentError(origin: origin, path: "tls", message: $0, isWarning: true)
+            }
+            if diagnostic != tlsWarnings[index] { (tlsWarnings[index], diagnosticsChanged) = (diagnostic, true) }
+        }
+        return diagnosticsChanged
+    }
+
+    /// Passes certificates to the listeners; one that several objects reference is stored once with all their hosts.
+    private mutating func supplyCertificates() {
+        var (certificates, indices) = ([SuppliedCertificate](), [String: Int]())
+        for certificate in Self.sortedByAge(withCertificates).flatMap(\.content.certificates) {
+            if let index = indices[certificate.name] {
+                certificates[index].hosts += certificate.hosts
+            } else {
+                indices[certificate.name] = certificates.count
+                certificates.append(certificate)
+            }
+        }
+        for index in file.listeners.indices
+        where file.kubernetes?.listeners.contains(file.listeners[index].name) == true {
+            configuration.listeners[index].tls?.supplied = certificates
+        }
+    }
+
+    // MARK: Diagnostics
+
+    private static func diagnostics(of fragments: some Sequence<ParsedFragment>) -> [SortableFragmentError] {
+        fragments.flatMap { read in read.content.diagnostics.map { SortableFragmentError($0, of: read.fragment) } }
+    }
+
+    private mutating func collectDiagnostics() {
+        // Several listeners may reject a route for the same reason.
+        var seen: Set<FragmentError> = []
+        let ofRoutes = configuration.listeners.flatMap { $0.dynamicRoutes.flatMap(\.rejections) }.filter {
+            seen.insert($0.diagnostic).inserted
+        }
+        diagnostics = (Self.diagnostics(of: withDiagnostics) + rejections + ofRoutes).sorted { $0.age < $1.age }.map(
+            \.diagnostic
+        )
+        diagnostics += tlsWarnings.sorted { $0.key < $1.key }.map(\.value)
+    }
+}
+
+extension ParsedFragment {
+    fileprivate var hasCertificates: Bool { !content.certificates.isEmpty }
+}

@@ -1,0 +1,90 @@
+/// A host and path that one object owns exclusively.
+struct RouteClaim: Hashable {
+    /// nil for every host.
+    var host: Route.Host?
+    /// The regex that the Host header must match, if any.
+    var regex: String?
+    /// nil for all paths.
+    var path: Route.Path?
+
+    /// Returns one claim per host of a route; see ``ConfigurationFragment/originalPaths``.
+    static func all(of match: Route.Match, writtenPaths: [String: String] = [:]) -> [Self] {
+        var path = match.path
+        if case .regex(let regex) = path, let written = writtenPaths[regex] { path = .prefix(written) }
+        return (match.hosts.isEmpty ? [nil] : match.hosts.map(Optional.some)).map { host in
+            Self(host: host, regex: match.hostRegex, path: path == .prefix("/") ? nil : path)
+        }
+    }
+
+    /// A description for messages.
+    var text: String {
+        let host =
+            switch self.host {
+            case .exact(let name): name
+            case .wildcard(let suffix): "*.\(suffix)"
+            case nil: regex.map { "every host like \(DiagnosticText.sanitized($0))" } ?? "every host"
+            }
+        return switch path {
+        case .exact(let path), .prefix(let path), .regex(let path):
+            "\(host) with the path \(DiagnosticText.sanitized(path))"
+        case nil: host
+        }
+    }
+}
+
+/// The specificity of a route; lower ranks are tried first.
+struct RouteRank: Comparable {
+    /// 0 for an exact host, then wildcards by length, then regexes, then no host.
+    private var host: Int32
+    /// Lower for longer paths.
+    private var path: Int32
+    /// Lower for more method, header and query conditions; 0 on static listeners.
+    private var conditions: Int32 = 0
+
+    /// The rank on a static listener.
+    init(_ claim: RouteClaim) {
+        host =
+            switch claim.host {
+            case .exact: 0
+            // A domain has at most 253 bytes.
+            case .wildcard(let suffix): Int32(clamping: 1_000 - suffix.utf8.count)
+            case nil: claim.regex == nil ? 1_001 : 1_000
+            }
+        path =
+            switch claim.path {
+            // An exact path precedes a prefix of the same length.
+            case .exact(let text): Int32(clamping: -2 * text.utf8.count - 1)
+            case nil: 0
+            case .prefix(let text), .regex(let text): Int32(clamping: -2 * text.utf8.count)
+            }
+    }
+
+    /// The rank on an ``DynamicListener``: exact paths, regexes, then prefixes; ties go by method, headers, then query.
+    ///
+    /// The routes of the object that opens the listener come last for their hosts.
+    init(_ claim: RouteClaim, opened match: Route.Match, of fragment: ConfigurationFragment) {
+        self.init(RouteClaim(host: claim.host, path: claim.path))
+        switch claim.path {
+        case .exact: path = .min
+        case .regex: path = .min + 1
+        case .prefix, nil: if !fragment.dynamicListeners.isEmpty { path = .max }
+        }
+        // A route has at most 64 conditions of each kind.
+        let weight = (match.methods.isEmpty ? 0 : 1 << 16) + match.headers.count << 8 + match.query.count
+        conditions = Int32(clamping: -weight)
+    }
+
+    static func < (one: Self, other: Self) -> Bool {
+        (one.host, one.path, one.conditions) < (other.host, other.path, other.conditions)
+    }
+}
+
+extension Route.Match {
+    /// The regex that the Host header must match, if any.
+    fileprivate var hostRegex: String? {
+        for header in headers where header.name == "host" {
+            if case .regex(let regex) = header.value { return regex }
+        }
+        return nil
+    }
+}

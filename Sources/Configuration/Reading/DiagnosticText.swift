@@ -1,0 +1,78 @@
+/// Formats configuration text for error messages, on one line and truncated.
+enum DiagnosticText {
+    /// The maximum number of characters shown.
+    private static let limit = 64
+
+    static func quoted(_ text: String) -> String {
+        "\"\(sanitized(text))\""
+    }
+
+    /// Text without line breaks and control characters, cut to a sensible length.
+    static func sanitized(_ text: String) -> String {
+        var displayText = ""
+        for scalar in text.unicodeScalars.prefix(limit) {
+            switch scalar.properties.generalCategory {
+            case .control, .format, .lineSeparator, .paragraphSeparator, .surrogate, .unassigned, .privateUse:
+                displayText += codePoint(scalar)
+            case .spaceSeparator where scalar != " ":
+                displayText += codePoint(scalar)
+            default:
+                displayText.unicodeScalars.append(scalar)
+            }
+        }
+        return text.unicodeScalars.dropFirst(limit).isEmpty ? displayText : displayText + "..."
+    }
+
+    /// `U+000A`.
+    static func codePoint(_ scalar: Unicode.Scalar) -> String {
+        let digits = String(scalar.value, radix: 16, uppercase: true)
+        return "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
+    }
+
+    /// The path of a key below `path`.
+    static func path(_ path: String, key: String) -> String {
+        path.isEmpty ? sanitized(key) : path + "." + sanitized(key)
+    }
+
+    /// `["a", "b"]` for a text in which commas, semicolons or spaces separate several values; nil for one value.
+    static func list(in text: String) -> String? {
+        let parts = text.split { $0 == "," || $0 == ";" || $0.isWhitespace }
+        return parts.count > 1 ? "[\(parts.prefix(3).map { self.quoted(String($0)) }.joined(separator: ", "))]" : nil
+    }
+
+    /// `a, b or c`.
+    static func choice(_ names: [String]) -> String {
+        guard let last = names.last, names.count > 1 else { return names.first ?? "" }
+        return names.dropLast().joined(separator: ", ") + " or " + last
+    }
+}
+
+extension ConfigurationTree.Value {
+    /// The value as shown after "got" in an error.
+    var displayText: String {
+        switch self {
+        case .plain(let text):
+            isEmpty
+                ? "nothing"
+                : text.allSatisfy(\.needsNoQuotes) ? DiagnosticText.sanitized(text) : DiagnosticText.quoted(text)
+        case .quoted(let text): DiagnosticText.quoted(text)
+        case .secret: "a secret text"
+        case .list(let elements): elements.isEmpty ? "an empty list" : "a list"
+        case .mapping(let entries): entries.isEmpty ? "an empty mapping" : "a mapping"
+        case .invalid: "nothing"
+        }
+    }
+
+    /// Whether the key has no value, or YAML's null.
+    var isEmpty: Bool {
+        guard case .plain(let text) = self else { return false }
+        return text.isEmpty || text == "~" || text == "null"
+    }
+}
+
+extension Character {
+    /// Numbers, durations and words need no quotes in an error.
+    fileprivate var needsNoQuotes: Bool {
+        isASCII && (isLetter || isNumber || self == "-" || self == "." || self == "_")
+    }
+}

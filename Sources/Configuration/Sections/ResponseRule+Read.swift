@@ -1,0 +1,88 @@
+extension ResponseSettings.ResponseRule {
+    /// The maximum number of rules per listener or route.
+    private static let limit = 64
+    /// The maximum number of header conditions or replacements per rule.
+    private static let headerLimit = 64
+
+    static func read(_ field: ConfigurationValue) -> [Self]? {
+        field.list(of: "response rules", limit: self.limit).compactMap(readOne)
+    }
+
+    private static func readOne(_ field: ConfigurationValue) -> Self? {
+        let keys = ["match", "headers", "replace", "expires", "status"]
+        guard let section = Section(field, keys: keys) else { return nil }
+        var rule = Self()
+        if let match = section.field("match").flatMap({ Section($0, keys: ["status", "headers"]) }) {
+            rule.statuses =
+                match.field("status")?.list(of: "statuses such as 404 or 5xx", limit: 500).compactMap(readStatus) ?? []
+            rule.headerConditions = match.field("headers").map(readConditions) ?? []
+        }
+        rule.headers = section.read("headers", default: rule.headers) { Route.HeaderChanges.read($0, for: .response) }
+        rule.replacements = section.field("replace").map(readReplacements) ?? []
+        rule.expiry = section.readOptional("expires", readExpiry)
+        rule.status = section.readOptional("status") { field in
+            guard let status = field.integer(in: 200...599) else { return nil }
+            guard ![204, 205, 304].contains(status) else {
+                field.fail(
+                    "a \(status) response has no body, but the backend's may have one; use another status"
+                )
+                return nil
+            }
+            return status
+        }
+        if keys.dropFirst().allSatisfy({ section.field($0) == nil }) {
+            field.fail("changes nothing; give it headers, replace, expires or status, or delete it")
+        }
+        return rule
+    }
+
+    /// `404`, or `4xx` for all from 400 to 499.
+    private static func readStatus(_ field: ConfigurationValue) -> ClosedRange<Int>? {
+        let text = field.value.scalar?.lowercased() ?? ""
+        if let status = Quantity.integer(text), (200...599).contains(status) { return status...status }
+        if text.hasSuffix("xx"), let hundreds = Quantity.integer(String(text.dropLast(2))), (2...5).contains(hundreds) {
+            return (hundreds * 100)...(hundreds * 100 + 99)
+        }
+        field.failExpecting("a status 200 to 599, or 2xx to 5xx")
+        return nil
+    }
+
+    private static func readConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
+        field.namedEntries("header names and values", limit: self.headerLimit).compactMap { entry in
+            guard NameSyntax.isToken(entry.name) else {
+                entry.failName("not a valid header name; use letters, digits and -")
+                return nil
+            }
+            return Route.Value.read(entry.field).map { Route.NamedValue(name: entry.name.lowercased(), value: $0) }
+        }
+    }
+
+    private static func readReplacements(_ field: ConfigurationValue) -> [Replacement] {
+        field.namedEntries("header names, each with the keys regex and with", limit: self.headerLimit).compactMap {
+            entry in
+            if let problem = HeaderContext.response.validationError(of: entry.name) {
+                entry.failName(problem)
+                return nil
+            }
+            guard let section = Section(entry.field, keys: ["regex", "with"]),
+                let regex = section.required("regex", "what the whole value must match")?.regex(),
+                let text = section.required("with", "the new value")?.text(expecting: "a value")
+            else { return nil }
+            guard NameSyntax.isPrintable(text) else {
+                section.field("with")?.fail(
+                    "a header value cannot contain line breaks or control characters; remove them"
+                )
+                return nil
+            }
+            return Replacement(name: entry.name.lowercased(), regex: regex, text: text)
+        }
+    }
+
+    private static func readExpiry(_ field: ConfigurationValue) -> Expiry? {
+        switch field.value.scalar?.lowercased() {
+        case "epoch", "-1": return .past
+        case "max": return .never
+        default: return field.duration(in: .zero ... .seconds(10 * 365 * 86_400)).map(Expiry.after)
+        }
+    }
+}

@@ -1,0 +1,154 @@
+extension ResponseSettings {
+    /// The response settings keys of listeners and routes.
+    static let keys = ["error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules"]
+
+    static func read(_ section: Section) -> Self {
+        Self(
+            errorPages: section.read("error_pages", default: [], ErrorPage.read),
+            interceptedStatuses: section.readOptional("intercept_errors", readStatuses),
+            compression: section.readOptional("compression", Compression.read),
+            rewriteBack: section.readOptional("rewrite_back", ReverseRewrite.read),
+            rules: section.readOptional("response_rules", ResponseRule.read)
+        )
+    }
+
+    private static func readStatuses(_ field: ConfigurationValue) -> [ClosedRange<Int>]? {
+        if field.isOff { return [] }
+        return field.list(of: "statuses such as 503 or 5xx", limit: 200).compactMap { status in
+            guard let range = status.value.scalar.flatMap(statuses) else {
+                status.failExpecting("a status 400 to 599, 4xx or 5xx")
+                return nil
+            }
+            return range
+        }
+    }
+
+    /// Parses `404` or `5xx` as a status range.
+    static func statuses(_ text: String) -> ClosedRange<Int>? {
+        switch text.lowercased() {
+        case "4xx": 400...499
+        case "5xx": 500...599
+        default: Quantity.integer(text).flatMap { (400...599).contains($0) ? $0...$0 : nil }
+        }
+    }
+}
+
+extension ResponseSettings.ErrorPage {
+    /// The 200 error statuses, plus `4xx` and `5xx`.
+    private static let statusLimit = 202
+
+    /// Parses `error_pages`; an exact status takes precedence over a class.
+    static func read(_ field: ConfigurationValue) -> [Self]? {
+        let pages = field.namedEntries("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
+            guard let statuses = ResponseSettings.statuses(entry.name) else {
+                entry.failName("error pages need a status 400 to 599, 4xx or 5xx")
+                return []
+            }
+            var seen: Set<Format> = []
+            return entry.field.list(of: "files", limit: Format.allCases.count).compactMap { file in
+                guard let path = file.absolutePath(of: "a file", mayBeBundled: true),
+                    let format = format(of: path, at: file)
+                else {
+                    return nil
+                }
+                if !seen.insert(format).inserted {
+                    file.fail("is the second .\(format.rawValue) file for this status; keep one")
+                }
+                file.report.deferCheck(file: .errorPage(path), at: file)
+                return Self(statuses: statuses, format: format, path: path)
+            }
+        }
+        return pages.filter { $0.statuses.count == 1 } + pages.filter { $0.statuses.count > 1 }
+    }
+
+    private static func format(of path: String, at field: ConfigurationValue) -> Format? {
+        let ending = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
+        if let format = ending == "htm" ? .html : Format(rawValue: ending) { return format }
+        field.fail(
+            "unknown error page format; rename the file so that it ends in .html, .json, .txt or .http"
+        )
+        return nil
+    }
+}
+
+extension ResponseSettings.Compression {
+    /// The maximum number of media types.
+    private static let typeLimit = 256
+
+    static func read(_ field: ConfigurationValue) -> Self? {
+        var compression = Self()
+        if let isOn = field.value.boolValue {
+            compression.isEnabled = isOn
+            return compression
+        }
+        guard let section = Section(field, keys: ["encodings", "types", "min_size", "level"]) else { return nil }
+        if let list = section.field("encodings") {
+            let names = Encoding.allCases.map(\.rawValue)
+            compression.encodings = list.list(of: "encodings", limit: names.count).compactMap { name in
+                name.choice(of: names).flatMap(Encoding.init)
+            }
+        }
+        if let list = section.field("types") {
+            compression.types = list.list(of: "media types such as text/*", limit: typeLimit).compactMap(readType)
+        }
+        compression.minSize = section.read("min_size", default: compression.minSize) { $0.size(in: 0...1 << 30) }
+        compression.level = section.read("level", default: compression.level) { $0.integer(in: 1...9) }
+        return compression
+    }
+
+    private static func readType(_ field: ConfigurationValue) -> String? {
+        let expected = "a media type such as application/json or text/*"
+        guard let text = field.text(expecting: expected) else { return nil }
+        let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
+        guard parts.count == 2, parts.allSatisfy(NameSyntax.isToken),
+            text.filter({ $0 == "*" }).count <= 1 || text == "*/*"
+        else {
+            field.failExpecting(expected, remedy: "leave charset and other parameters out")
+            return nil
+        }
+        return text == "*/*" ? "*" : text.lowercased()
+    }
+}
+
+extension ResponseSettings.ReverseRewrite {
+    private static let replacementLimit = 64
+
+    static func read(_ field: ConfigurationValue) -> Self? {
+        if let isOn = field.value.boolValue { return Self(scope: isOn ? .all : .nothing) }
+        let keys = ["locations", "cookie_paths", "cookie_domains"]
+        guard let section = Section(field, keys: keys) else { return nil }
+        var back = Self()
+        back.locations = section.read("locations", default: [], readReplacements)
+        back.cookiePaths = section.read("cookie_paths", default: [], readReplacements)
+        back.cookieDomains = section.read("cookie_domains", default: [], readReplacements)
+        return back
+    }
+
+    private static func readReplacements(_ field: ConfigurationValue) -> [ResponseSettings.Replacement]? {
+        let entries = field.namedEntries("backend values and their replacements", limit: replacementLimit)
+        return entries.compactMap { entry in
+            guard let text = entry.field.text(expecting: "a replacement") else { return nil }
+            guard !entry.name.isEmpty, NameSyntax.isVisibleASCII(entry.name),
+                text.isEmpty || NameSyntax.isVisibleASCII(text),
+                !(entry.name + text).contains(";")
+            else {
+                entry.field.fail("both values must be visible ASCII without spaces or semicolons; encode the rest")
+                return nil
+            }
+            return ResponseSettings.Replacement(from: entry.name, to: text)
+        }
+    }
+}
+
+extension Route {
+    /// Parses the route's response settings, and reports those that have no effect with its target.
+    mutating func readResponseSettings(_ section: Section) {
+        self.responseSettings = ResponseSettings.read(section)
+        guard let own = localResponseKey else { return }
+        let useful =
+            (own == "redirect" ? [] : ["error_pages"]) + (self.files == nil ? [] : ["response_rules", "compression"])
+        for key in ResponseSettings.keys where !useful.contains(key) {
+            section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
+        }
+    }
+}

@@ -1,0 +1,109 @@
+extension StickySettings {
+    fileprivate static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
+    private static let drainRange = Duration.zero...Duration.seconds(24 * 3_600)
+
+    /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
+    static func read(_ field: ConfigurationValue, pool: String) -> Self? {
+        let keys = ["cookie", "app_cookie", "key_file", "drain_deadline"]
+        guard let section = Section(field, keys: keys) else { return nil }
+        let deadline = section.read("drain_deadline", default: defaultDrainDeadline) { $0.duration(in: drainRange) }
+        let keyFile = section.readOptional("key_file") { $0.sharedKeys() }
+        let cookie = section.readOptional("cookie") { Cookie.read($0, pool: pool) }
+        let appCookie = section.readOptional("app_cookie", readAppCookie)
+        switch (section.field("cookie"), section.field("app_cookie")) {
+        case (_?, let app?):
+            app.fail("cookie and app_cookie exclude each other; remove one")
+            return nil
+        case (nil, nil):
+            field.fail("needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name")
+            return nil
+        default:
+            guard let kind = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) else { return nil }
+            return Self(kind: kind, keyFile: keyFile, drainDeadline: deadline)
+        }
+    }
+
+    private static func readAppCookie(_ field: ConfigurationValue) -> String? {
+        Section(field, keys: ["name"])?.required("name", "the application's cookie, such as SESSIONID")?.cookieName()
+    }
+
+    private static var defaultDrainDeadline: Duration { .seconds(300) }
+}
+
+extension StickySettings.Cookie {
+    /// Parses the settings of the cookie that Apus sets.
+    static func read(_ field: ConfigurationValue, pool: String) -> Self? {
+        let keys = ["name", "ttl", "secure", "same_site", "path", "domain"]
+        guard let section = Section(field, keys: keys) else { return nil }
+        var cookie = Self(name: "apus-\(pool)", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
+        cookie.name = section.read("name", default: cookie.name) { $0.cookieName() }
+        cookie.ttl = section.readOptional("ttl") { $0.duration(in: StickySettings.ttlRange) }
+        cookie.secure = section.read("secure", default: .auto) {
+            $0.choice(of: StickySettings.Secure.allCases.map(\.rawValue)).flatMap(StickySettings.Secure.init)
+        }
+        cookie.sameSite = section.read("same_site", default: .lax) {
+            $0.choice(of: StickySettings.SameSite.allCases.map(\.rawValue)).flatMap(StickySettings.SameSite.init)
+        }
+        cookie.path = section.read("path", default: "/", readPath)
+        cookie.domain = section.readOptional("domain", readDomain)
+        if cookie.sameSite == .none, cookie.secure == .never {
+            section.field("same_site")?.fail(
+                "browsers require SameSite=None cookies to be Secure; remove secure: false"
+            )
+        }
+        cookie.checkPrefix(section.field("name") ?? field)
+        return cookie
+    }
+
+    /// Enforces the rules of the `__Host-` and `__Secure-` prefixes; browsers drop cookies that break them.
+    private func checkPrefix(_ field: ConfigurationValue) {
+        let lower = self.name.lowercased()
+        if lower.hasPrefix("__host-"), self.domain != nil || self.path != "/" || self.secure == .never {
+            field.fail("a __Host- cookie must be Secure, with path / and no domain; remove domain, path and secure")
+        } else if lower.hasPrefix("__secure-"), self.secure == .never {
+            field.fail("a __Secure- cookie must be Secure; remove secure: false")
+        }
+    }
+
+    private static func readPath(_ field: ConfigurationValue) -> String? {
+        let expected = "a path such as / or /shop"
+        guard let path = field.text(expecting: expected) else { return nil }
+        guard path.hasPrefix("/"), path.utf8.count <= 256, NameSyntax.isVisibleASCII(path),
+            !path.utf8.contains(where: { ";,\"\\".utf8.contains($0) })
+        else {
+            field.failExpecting(expected)
+            return nil
+        }
+        return path
+    }
+
+    private static func readDomain(_ field: ConfigurationValue) -> String? {
+        guard let domain = field.text(expecting: "a domain such as example.com") else { return nil }
+        if domain.contains("${") { return field.keyTemplate(domain) }
+        guard NameSyntax.isDomain(domain) else {
+            field.failExpecting("a domain such as example.com")
+            return nil
+        }
+        return domain.lowercased()
+    }
+}
+
+extension ConfigurationValue {
+    /// Parses the absolute path of a key file created by `apus keygen`.
+    fileprivate func sharedKeys() -> String? {
+        guard let path = absolutePath(of: "a file") else { return nil }
+        report.deferCheck(file: .sharedKeys(path), at: self)
+        return path
+    }
+
+    /// The name of a cookie: a token (RFC 6265, section 4.1.1) of at most 64 bytes.
+    fileprivate func cookieName() -> String? {
+        let expected = "a cookie's name of 1 to 64 letters, digits, - and _"
+        guard let name = text(expecting: expected) else { return nil }
+        guard NameSyntax.isToken(name), name.utf8.count <= 64 else {
+            failExpecting(expected)
+            return nil
+        }
+        return name
+    }
+}

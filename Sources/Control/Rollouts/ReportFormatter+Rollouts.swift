@@ -1,0 +1,34 @@
+import Base
+
+extension ReportFormatter {
+    /// The lines of `apus rollout list`; `now` is the time in seconds since 1970.
+    package static func rollouts(_ report: RolloutsDocument, now: Double) -> [String] {
+        var rollouts = TextTable([("NUMBER", .left), ("STATE", .left), ("AGO", .left), ("BY", .left), ("NOTE", .left)])
+        for (index, rollout) in report.rollouts.enumerated() {
+            let isSuperseded =
+                index > 0 && (rollout.state == "running" || report.rollouts[index - 1].number == rollout.number)
+            let mark = rollout.number == report.settled && !isSuperseded ? " *" : ""
+            rollouts.add([
+                "\(rollout.number)\(mark)", isSuperseded ? "superseded" : rollout.state,
+                uptime(seconds: max(0, now - rollout.began)), rollout.by ?? "", rollout.note ?? "",
+            ])
+        }
+        var members = TextTable([("NODE", .left), ("HOST", .left), ("SERVES", .left), ("", .left)])
+        for member in report.members {
+            members.add([member.name, member.host, servedRevision(by: member), member.errors?.first ?? ""])
+        }
+        let reasons = (report.rollouts.first?.reasons ?? []).map {
+            TextSanitizer.sanitize("\(report.rollouts[0].number): \($0)")
+        }
+        return (report.rollouts.isEmpty ? ["no rollouts"] : rollouts.lines) + reasons + [""] + members.lines
+    }
+
+    package static func servedRevision(by member: RolloutsDocument.Member) -> String {
+        switch member.participation {
+        case .participating: member.revision.map { "\($0)" } ?? "no shared revision"
+        case .notConfigured: "local file: no rollout section"
+        case .unsupported: "local file: an earlier release, or no cluster.key_file"
+        case .unresponsive: "no response"
+        }
+    }
+}

@@ -1,0 +1,35 @@
+import NIOHTTP1
+
+/// The routes that add backends to pools and remove them.
+enum BackendListRoutes {
+    /// `POST /v1/pools/{pool}/backends` and `DELETE /v1/pools/{pool}/backends/{backend}`.
+    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+        [
+            CommandRoutes.command(.POST, .backendList) { request in
+                try await respond(
+                    BackendListCommandBody.addition(request.body, to: BackendListPath.pool(in: request.path)),
+                    sources
+                )
+            },
+            CommandRoutes.command(.DELETE, .backend) { request in
+                guard let path = try BackendPath(request.path) else {
+                    throw RouteTable.Rejection.noSuchPath(request.path)
+                }
+                return try await respond(BackendListCommandBody.removal(request.body, of: path), sources)
+            },
+        ]
+    }
+
+    private static func respond(
+        _ command: BackendListCommand,
+        _ sources: AdminHandlers
+    ) async throws -> ControlResponse {
+        switch await sources.changeBackendList(command) {
+        case .done(let response): return try .json(response)
+        case .invalid(let message): throw RouteTable.Rejection(.badRequest, message)
+        case .notFound(let message): throw RouteTable.Rejection(.notFound, message)
+        case .conflict(let message): throw RouteTable.Rejection(.conflict, message)
+        case .unavailable(let message): throw RouteTable.Rejection(.serviceUnavailable, message)
+        }
+    }
+}

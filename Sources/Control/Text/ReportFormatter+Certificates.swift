@@ -1,0 +1,29 @@
+extension ReportFormatter {
+    /// The lines of `apus certificates`.
+    package static func certificates(_ certificates: [CertificateReport]) -> [String] {
+        var table = TextTable([
+            ("NAME", .left), ("EXPIRES IN", .left), ("NEXT ORDER IN", .left), ("ISSUER", .left), ("CHALLENGE", .left),
+            ("STATE", .left),
+        ])
+        for certificate in certificates {
+            table.add([
+                certificate.name, certificate.expiresSeconds.map(time) ?? "-",
+                certificate.renewalSeconds.map(time) ?? "-",
+                certificate.issuer ?? "-", certificate.challengeType ?? "-", state(of: certificate),
+            ])
+        }
+        return table.lines
+    }
+
+    private static func time(_ seconds: Int) -> String {
+        seconds < 0 ? "expired" : seconds == 0 ? "now" : uptime(seconds: Double(seconds))
+    }
+
+    private static func state(of certificate: CertificateReport) -> String {
+        if let member = certificate.orderedBy { return "\(member) is ordering it" }
+        if let error = certificate.error {
+            return "failed \(certificate.failures == 1 ? "once" : "\(certificate.failures) times"): \(error)"
+        }
+        return certificate.issuer == nil ? "pending" : "in use"
+    }
+}

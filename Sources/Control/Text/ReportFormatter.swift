@@ -1,0 +1,123 @@
+package import Statistics
+
+/// Formats reports as text and tables for the terminal.
+package enum ReportFormatter {
+    /// The lines of `apus status`.
+    package static func status(_ report: StatusReport) -> [String] {
+        var summary = TextTable([("Node", .left), (report.name, .left)])
+        if let instance = report.instance { summary.add(["Instance", "\(instance)"]) }
+        summary.add(["Version", report.version])
+        summary.add(["Ready", report.ready ? "yes" : "no"])
+        summary.add(["Draining", report.draining ? "yes" : "no"])
+        summary.add(["Uptime", uptime(seconds: report.uptimeSeconds)])
+        summary.add(["In flight", "\(report.inFlight)"])
+        summary.add(["Members", "\(report.members)"])
+        if let cluster = report.cluster { summary.add(["Cluster", text(cluster)]) }
+        for seed in report.cluster?.missingSeeds ?? [] { summary.add(["Missing", "\(seed.name) \(seed.message)"]) }
+        for member in report.cluster?.blockedMembers ?? [] {
+            summary.add(["Blocked", "\(member.name) \(member.message)"])
+        }
+        for listener in report.listeners {
+            summary.add(["Listener", "\(listener.name) on \(listener.address)"])
+        }
+        var checks = TextTable([("CHECK", .left), ("OK", .left), ("DETAIL", .left)])
+        for (name, check) in report.checks.sorted(by: { $0.key < $1.key }) {
+            checks.add([name, check.ok ? "yes" : "no", check.detail])
+        }
+        return summary.lines + [""] + checks.lines
+    }
+
+    /// The lines of `apus pools`, followed by the errors of configuration sources other than the main file.
+    package static func pools(_ pools: [PoolReport], sourceErrors found: [OriginDiagnostic] = []) -> [String] {
+        let isAnyDown = pools.contains { $0.backends.contains { $0.down != nil } }
+        var table = TextTable(
+            [
+                ("POOL", .left), ("BACKEND", .left), ("ADDRESS", .left), ("STATE", .left), ("WEIGHT", .right),
+                ("IN FLIGHT", .right), ("IN CLUSTER", .right), ("REQUESTS", .right), ("FAILURES", .right),
+            ] + (isAnyDown ? [("DOWN BECAUSE", .left)] : [])
+        )
+        for pool in pools {
+            for backend in pool.backends {
+                table.add([
+                    pool.name, backend.name, address(of: backend, pool), backend.state.rawValue, weight(of: backend),
+                    "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
+                    "\(backend.counts.failures)", downReason(of: backend) ?? "",
+                ])
+            }
+        }
+        return table.lines + sources(pools) + sourceErrors(found)
+    }
+
+    /// Why a backend is down, and for how long; nil when it is not.
+    package static func downReason(of backend: BackendReport) -> String? {
+        backend.down.map { "\($0.reason), for \(uptime(seconds: $0.seconds))" }
+    }
+
+    /// A backend's address, and whether it speaks TLS.
+    private static func address(of backend: BackendReport, _ pool: PoolReport) -> String {
+        switch pool.tls {
+        case nil: backend.address
+        case "verified": "\(backend.address) (TLS)"
+        case let kind?: "\(backend.address) (TLS, \(kind))"
+        }
+    }
+
+    /// The lines of `apus members`.
+    package static func members(_ members: [MemberReport]) -> [String] {
+        var table = TextTable([
+            ("MEMBER", .left), ("STATE", .left), ("READY", .left), ("ADDRESS", .left), ("HOST", .left), ("ZONE", .left),
+            ("VERSION", .left), ("IN FLIGHT", .right), ("AGE", .right), ("PROTOCOL", .right),
+        ])
+        for member in members {
+            table.add([
+                name(of: member), state(of: member), readiness(of: member), member.address, member.host,
+                member.zone ?? "-", member.version, "\(member.inFlight)", age(of: member),
+                member.protocolNumber.map { "\($0)" } ?? "-",
+            ])
+        }
+        return table.lines
+    }
+
+    /// A member's name, with an asterisk for the queried node.
+    package static func name(of member: MemberReport) -> String { member.isLocal ? "\(member.name) *" : member.name }
+
+    /// A member's state, with a note if it is reachable only over TCP.
+    package static func state(of member: MemberReport) -> String {
+        member.tcpOnly ? "\(member.state.rawValue) (TCP only)" : member.state.rawValue
+    }
+
+    /// Whether a member should receive traffic, in a word.
+    package static func readiness(of member: MemberReport) -> String {
+        member.draining ? "draining" : member.ready ? "yes" : "no"
+    }
+
+    /// The effective weight, followed by the configured weight in parentheses if they differ.
+    package static func weight(of backend: BackendReport) -> String {
+        backend.weight == backend.configuredWeight
+            ? "\(backend.weight)" : "\(backend.weight) (\(backend.configuredWeight))"
+    }
+
+    /// The time since a member's last report, in tenths of a second if below 10 s.
+    package static func age(of member: MemberReport) -> String {
+        guard let age = member.ageSeconds, age.isFinite else { return "-" }
+        guard age < 10 else { return uptime(seconds: age) }
+        let tenths = Int(max(0, age) * 10)
+        return "\(tenths / 10).\(tenths % 10)s"
+    }
+
+    package static func text(_ cluster: ClusterStatus) -> String {
+        let seal = cluster.insecure ? "insecure" : "key \(cluster.keyID ?? "-")"
+        let state =
+            cluster.alone == true
+            ? "alone: no other member responds" : cluster.joined ? "joined" : "not joined"
+        return "\(cluster.name), \(seal), \(state)"
+    }
+
+    /// A time in its two largest units, such as `3d 4h` or `12s`.
+    package static func uptime(seconds: Double) -> String {
+        guard seconds.isFinite, seconds >= 1 else { return "0s" }
+        let total = Int(min(seconds, 1e12))
+        let units = [(total / 86_400, "d"), (total / 3_600 % 24, "h"), (total / 60 % 60, "m"), (total % 60, "s")]
+        return units.drop { $0.0 == 0 }.prefix(2).map { "\($0.0)\($0.1)" }.joined(separator: " ")
+    }
+}

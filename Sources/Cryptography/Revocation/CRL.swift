@@ -1,0 +1,143 @@
+import CGnuTLS
+
+/// A certificate revocation list (RFC 5280 section 5.1).
+struct CRL {
+    /// The issuer's name in DER; `issuerName` has the form `CN=Clients,O=Example`.
+    let issuer: [UInt8]
+    let issuerName: String
+    /// This and `nextUpdate` are in Unix seconds.
+    let thisUpdate: Int
+    let nextUpdate: Int
+    let entries: CRLEntries
+    /// The entries in DER.
+    let bytes: ArraySlice<UInt8>
+    private let signed: SignedContent
+    private let algorithm: CInt
+    private let number: Number?
+    /// The base CRL's number if this is a delta CRL.
+    private let baseNumber: Number?
+    private let scope: CRLScope
+    /// The issuing distribution point in DER, which identifies CRLs with the same scope.
+    let scopeBytes: ArraySlice<UInt8>
+    /// Why the CRL is incomplete; nil for a full CRL.
+    let limitation: CRLStore.Limitation?
+
+    init(_ list: ArraySlice<UInt8>) throws(CRLStore.LoadError) {
+        guard let signed = SignedContent(list),
+            var fields = DERReader(signed.content).peek(tag: 0x30).map({ DERReader($0) })
+        else { throw .invalidCRL }
+        var (head, entries, extensions): ([UInt8], ArraySlice<UInt8>, ArraySlice<UInt8>) = ([], [], [])
+        var isAfterTimes = false
+        while let field = fields.takeAny() {
+            switch field.whole.first {
+            case 0x17, 0x18: isAfterTimes = true
+            case 0xA0: extensions = field.content
+            case 0x30 where isAfterTimes:
+                entries = field.content
+                continue
+            default: break
+            }
+            head += field.whole
+        }
+        // GnuTLS takes a minute for 40,000 entries, so it gets the CRL without them.
+        guard fields.rest.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else { throw .invalidCRL }
+        self.issuer = library.issuer
+        self.issuerName = library.issuerName
+        self.thisUpdate = library.thisUpdate
+        self.nextUpdate = library.nextUpdate
+        self.algorithm = library.algorithm
+        self.signed = signed
+        self.bytes = entries
+        self.entries = try CRLEntries(entries, issuer: library.issuer)
+
+        var (number, baseNumber, unknown): (Number?, Number?, String?) = (
+            nil, nil, self.entries.unknownCriticalExtension
+        )
+        var (scope, scopeBytes): (CRLScope, ArraySlice<UInt8>) = (CRLScope(), [])
+        var reader = DERReader(DERReader(extensions).peek(tag: 0x30) ?? [])
+        while let one = CertificateExtension(&reader) {
+            switch one.kind {
+            case .crlNumber: number = Number(one.value)
+            case .deltaCRLIndicator:
+                baseNumber = Number(one.value)
+                if baseNumber == nil { unknown = unknown ?? one.name }
+            case .issuingDistributionPoint:
+                scopeBytes = one.value
+                if let read = CRLScope(one.value) { scope = read } else { unknown = unknown ?? one.name }
+            case .issuerAltName, .authorityKeyID, .freshestCRL: break
+            default: if one.isCritical { unknown = unknown ?? one.name }
+            }
+        }
+        guard reader.rest.isEmpty else { throw .invalidCRL }
+        (self.number, self.baseNumber, self.scope, self.scopeBytes) = (number, baseNumber, scope, scopeBytes)
+        self.limitation = unknown.map { .unknown($0) } ?? (baseNumber == nil ? scope.limitation : .delta)
+    }
+
+    /// The partitions of the CA's certificates that this CRL covers completely.
+    var partitions: [CRLScope.Partition] {
+        switch self.limitation {
+        case .unknown, .delta: []
+        default: self.scope.partitions
+        }
+    }
+
+    /// Verifies the signature; the validity period is checked on use.
+    func isSigned(by ca: GnuTLSCertificate) -> Bool {
+        ca.canSignCRLs && ca.hasSigned(self.signed, by: self.algorithm)
+    }
+
+    /// Whether this is a delta CRL that brings another CRL up to date (section 5.2.4).
+    func updates(_ list: CRL) -> Bool {
+        guard self.limitation == .delta, self.scopeBytes == list.scopeBytes,
+            let baseNumber = self.baseNumber, let number = self.number, let other = list.number
+        else { return false }
+        return baseNumber <= other && other <= number
+    }
+
+    /// Orders by CRL number; for equal numbers, a delta CRL comes first.
+    func isOlder(than list: CRL) -> Bool {
+        // A CRL without a number counts as the newest.
+        guard let number = self.number else { return false }
+        guard let other = list.number else { return true }
+        return number < other || number == other && self.baseNumber != nil && list.baseNumber == nil
+    }
+
+    /// The CRL number, which increases with each CRL (section 5.2.3).
+    private struct Number: Comparable {
+        private let digits: ArraySlice<UInt8>
+
+        /// Parses a DER INTEGER.
+        init?(_ value: ArraySlice<UInt8>) {
+            guard let content = DERReader(value).peek(tag: 0x02) else { return nil }
+            self.digits = content.drop { $0 == 0 }
+        }
+
+        static func < (one: Self, other: Self) -> Bool {
+            one.digits.count == other.digits.count
+                ? one.digits.lexicographicallyPrecedes(other.digits) : one.digits.count < other.digits.count
+        }
+    }
+}
+
+private struct GnuTLSCRL {
+    let issuer: [UInt8]
+    let issuerName: String
+    let thisUpdate: Int
+    let nextUpdate: Int
+    let algorithm: CInt
+
+    init?(_ der: [UInt8]) {
+        var made: gnutls_x509_crl_t?
+        guard gnutls_x509_crl_init(&made) == GNUTLS_E_SUCCESS, let list = made else { return nil }
+        defer { gnutls_x509_crl_deinit(list) }
+        guard GnuTLSBytes.withDatum(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) }) == GNUTLS_E_SUCCESS
+        else { return nil }
+        self.issuer = GnuTLSBytes.takeDatum { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
+        let name = GnuTLSBytes.takeDatum { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
+        self.issuerName = String(decoding: name ?? [], as: UTF8.self)
+        self.thisUpdate = gnutls_x509_crl_get_this_update(list)
+        let time = gnutls_x509_crl_get_next_update(list)
+        self.nextUpdate = time < 0 ? .max : time
+        self.algorithm = gnutls_x509_crl_get_signature_algorithm(list)
+    }
+}

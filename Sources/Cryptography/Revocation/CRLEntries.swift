@@ -1,0 +1,53 @@
+/// The entries of a CRL, by serial number (RFC 5280 section 5.3).
+struct CRLEntries {
+    /// The reason code that cancels an earlier entry.
+    private static let removeFromCRL: UInt8 = 8
+
+    var revoked: Set<[UInt8]> = []
+    /// Certificates released from hold.
+    var released: Set<[UInt8]> = []
+    /// Revoked certificates of other CAs, keyed by issuer name in DER.
+    var indirectEntries: [[UInt8]: Set<[UInt8]>] = [:]
+    /// The first critical extension that is not understood.
+    var unknownCriticalExtension: String?
+
+    init(_ entries: ArraySlice<UInt8>, issuer: [UInt8]) throws(CRLStore.LoadError) {
+        var reader = DERReader(entries)
+        var other: [UInt8]?
+        while let entry = reader.take(tag: 0x30) {
+            var fields = DERReader(entry)
+            guard let serial = fields.take(tag: 0x02).map({ Array($0) }), fields.takeAny() != nil else {
+                throw .invalidCRL
+            }
+            var isRemoval = false
+            var extensions = DERReader(fields.take(tag: 0x30) ?? [])
+            while let one = CertificateExtension(&extensions) {
+                switch one.kind {
+                case .reasonCode: isRemoval = one.value.last == Self.removeFromCRL
+                case .holdInstruction, .invalidityDate: break
+                case .certificateIssuer:
+                    // The certificate issuer also applies to the following entries.
+                    let name = Self.name(in: one.value)
+                    if name == nil { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.name }
+                    other = name == issuer ? nil : name
+                default: if one.isCritical { self.unknownCriticalExtension = self.unknownCriticalExtension ?? one.name }
+                }
+            }
+            guard extensions.rest.isEmpty else { throw .invalidCRL }
+            switch (other, isRemoval) {
+            case (nil, false): self.revoked.insert(serial)
+            case (nil, true): self.released.insert(serial)
+            case (let other?, false): self.indirectEntries[other, default: []].insert(serial)
+            case (_?, true): break
+            }
+        }
+        guard reader.rest.isEmpty else { throw .invalidCRL }
+    }
+
+    /// The directoryName in a GeneralNames sequence.
+    private static func name(in names: ArraySlice<UInt8>) -> [UInt8]? {
+        var reader = DERReader(DERReader(names).peek(tag: 0x30) ?? [])
+        while let name = reader.takeAny() { if name.whole.first == 0xA4 { return Array(name.content) } }
+        return nil
+    }
+}

@@ -1,0 +1,73 @@
+/// A CA and the revocation state from its CRLs.
+struct CRLIssuer: Sendable {
+    /// Its subject, as `CN=Clients,O=Example`.
+    let name: String
+    /// One of the CA's certificates, in DER.
+    private let certificate: [UInt8]
+    /// The subject key identifiers of the CA's certificates.
+    private let subjectKeyIDs: [[UInt8]]
+    private var revoked: Set<[UInt8]> = []
+    /// When the CRLs expire, in Unix seconds, for each partition that they cover.
+    private var expiries: [CRLScope.Partition: Int] = [:]
+    private var hasDistributionPoints = false
+    /// The `thisUpdate` of the newest CRL, in Unix seconds.
+    let thisUpdate: Int
+    let hasCRLs: Bool
+    /// The reasons why some CRLs are incomplete.
+    private(set) var limitations: [CRLStore.Limitation] = []
+    /// Until when the higher CAs' CRLs cover this CA's own certificate.
+    var chainValidUntil = Int.min
+
+    init(_ certificates: [GnuTLSCertificate], lists: [CRL]) {
+        self.name = certificates.first?.name ?? ""
+        self.certificate = certificates.first?.der ?? []
+        self.subjectKeyIDs = certificates.compactMap(\.subjectKeyID)
+        self.hasCRLs = !lists.isEmpty
+        self.thisUpdate = lists.map(\.thisUpdate).max() ?? 0
+        // CRLs with the same scope are combined, but a delta CRL can remove an entry.
+        for lists in Dictionary(grouping: lists, by: \.scopeBytes).values {
+            var revoked: Set<[UInt8]> = []
+            for list in lists.sorted(by: { $0.isOlder(than: $1) }) {
+                revoked = revoked.isEmpty ? list.entries.revoked : revoked.union(list.entries.revoked)
+                if list.limitation == .delta {
+                    revoked.subtract(list.entries.released)
+                } else {
+                    revoked.formUnion(list.entries.released)
+                }
+            }
+            self.revoked = self.revoked.isEmpty ? revoked : self.revoked.union(revoked)
+        }
+        for list in lists {
+            let end = lists.filter { $0.updates(list) }.map(\.nextUpdate).reduce(list.nextUpdate, max)
+            for part in list.partitions {
+                self.expiries[part] = max(end, self.expiries[part] ?? end)
+                self.hasDistributionPoints = self.hasDistributionPoints || !part.point.isEmpty
+            }
+            if let limit = list.limitation, !self.limitations.contains(limit) { self.limitations.append(limit) }
+        }
+    }
+
+    func hasIssued(_ certificate: GnuTLSCertificate) -> Bool {
+        if let name = certificate.authorityKeyID, !self.subjectKeyIDs.isEmpty {
+            return self.subjectKeyIDs.contains(name)
+        }
+        // Verify the signature only as a last resort, since it is the slowest step.
+        return GnuTLSCertificate(der: self.certificate).map { certificate.isSigned(by: $0) } ?? false
+    }
+
+    /// Until when the CRLs accept a certificate from this CA; `.min` if it is revoked or no CRL covers it.
+    func validUntil(of certificate: GnuTLSCertificate) -> Int {
+        guard !self.revoked.contains(certificate.serial) else { return .min }
+        let isForCAs = certificate.isCA
+        let points = self.hasDistributionPoints ? certificate.distributionPoints : []
+        return ([[]] + points).compactMap { self.expiries[.init(isForCAs: isForCAs, point: $0)] }.max()
+            ?? .min
+    }
+
+    /// Until when all CA or all end-entity certificates are covered; nil if no CRL covers that kind.
+    func validUntil(forCAs: Bool) -> Int? {
+        let expiries = self.expiries.filter { $0.key.isForCAs == forCAs }
+        let all = expiries[.init(isForCAs: forCAs)]
+        return expiries.values.map { max($0, all ?? .min) }.min()
+    }
+}

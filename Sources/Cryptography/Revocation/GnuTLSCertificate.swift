@@ -1,0 +1,105 @@
+import CGnuTLS
+
+/// An X.509 certificate parsed by GnuTLS.
+final class GnuTLSCertificate {
+    let certificate: gnutls_x509_crt_t
+    let der: [UInt8]
+    /// The issuer's name in DER.
+    let issuer: [UInt8]
+    let serial: [UInt8]
+    /// Its subject's name in DER.
+    let subject: [UInt8]
+
+    init?(der: [UInt8]) {
+        var made: gnutls_x509_crt_t?
+        guard gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS, let certificate = made else { return nil }
+        self.certificate = certificate
+        self.der = der
+        let result = GnuTLSBytes.withDatum(der) { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_DER) }
+        self.issuer = GnuTLSBytes.takeDatum { gnutls_x509_crt_get_raw_issuer_dn(certificate, $0) } ?? []
+        self.serial = GnuTLSBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
+        self.subject = GnuTLSBytes.takeDatum { gnutls_x509_crt_get_raw_dn(certificate, $0) } ?? []
+        guard result == GNUTLS_E_SUCCESS else { return nil }
+    }
+
+    deinit { gnutls_x509_crt_deinit(self.certificate) }
+
+    /// Its subject's name, as `CN=Clients,O=Example`.
+    var name: String {
+        String(
+            decoding: GnuTLSBytes.takeDatum { gnutls_x509_crt_get_dn3(self.certificate, $0, 0) } ?? [],
+            as: UTF8.self
+        )
+    }
+
+    /// The hash of its public key.
+    var key: [UInt8] {
+        GnuTLSBytes.read { buffer, size in
+            let bytes = buffer?.assumingMemoryBound(to: UInt8.self)
+            return gnutls_x509_crt_get_key_id(self.certificate, GNUTLS_KEYID_USE_SHA256.rawValue, bytes, size)
+        } ?? []
+    }
+
+    /// The subject key identifier, if present.
+    var subjectKeyID: [UInt8]? {
+        GnuTLSBytes.read { gnutls_x509_crt_get_subject_key_id(self.certificate, $0, $1, nil) }
+    }
+
+    /// The authority key identifier, if present.
+    var authorityKeyID: [UInt8]? {
+        GnuTLSBytes.read { gnutls_x509_crt_get_authority_key_id(self.certificate, $0, $1, nil) }
+    }
+
+    /// Whether the certificate is self-issued.
+    var isRoot: Bool { self.subject == self.issuer }
+
+    var isCA: Bool { gnutls_x509_crt_get_ca_status(self.certificate, nil) > 0 }
+
+    /// Whether the key usage allows signing CRLs.
+    var canSignCRLs: Bool {
+        var (usage, isCritical): (UInt32, UInt32) = (0, 0)
+        let result = gnutls_x509_crt_get_key_usage(self.certificate, &usage, &isCritical)
+        return result < 0 || usage & UInt32(GNUTLS_KEY_CRL_SIGN) != 0
+    }
+
+    /// The DER names of the CRL distribution points that cover all revocation reasons (RFC 5280 section 4.2.1.13).
+    var distributionPoints: [[UInt8]] {
+        var isCritical: UInt32 = 0
+        let value = GnuTLSBytes.takeDatum {
+            gnutls_x509_crt_get_extension_by_oid2(self.certificate, "2.5.29.31", 0, $0, &isCritical)
+        }
+        var distributionPoints = DERReader(DERReader((value ?? [])[...]).peek(tag: 0x30) ?? [])
+        var names: [[UInt8]] = []
+        while var point = distributionPoints.take(tag: 0x30).map({ DERReader($0) }) {
+            let name = point.take(tag: 0xA0)
+            guard point.take(tag: 0x81) == nil else { continue }
+            var others = DERReader(point.take(tag: 0xA2) ?? [])
+            var isOwn = others.rest.isEmpty
+            while let other = others.takeAny() { isOwn = isOwn || other.content == self.issuer[...] }
+            if isOwn, let name { names += CRLScope.names(ofPoint: name) }
+        }
+        return names
+    }
+
+    /// Whether it was signed with another certificate's key.
+    func isSigned(by ca: GnuTLSCertificate) -> Bool {
+        let algorithm = gnutls_x509_crt_get_signature_algorithm(self.certificate)
+        guard let signed = SignedContent(self.der[...]) else { return false }
+        // The TLS library has already enforced the algorithm policy.
+        return ca.hasSigned(signed, by: algorithm, flags: GNUTLS_VERIFY_ALLOW_SIGN_WITH_SHA1.rawValue)
+    }
+
+    /// Verifies a signature with this certificate's key.
+    func hasSigned(_ signed: SignedContent, by algorithm: CInt, flags: UInt32 = 0) -> Bool {
+        var made: gnutls_pubkey_t?
+        guard algorithm > 0, gnutls_pubkey_init(&made) == GNUTLS_E_SUCCESS, let key = made else { return false }
+        defer { gnutls_pubkey_deinit(key) }
+        guard gnutls_pubkey_import_x509(key, self.certificate, 0) == GNUTLS_E_SUCCESS else { return false }
+        let scheme = gnutls_sign_algorithm_t(rawValue: UInt32(algorithm))
+        return GnuTLSBytes.withDatum(signed.content) { content in
+            GnuTLSBytes.withDatum(signed.signature) { signature in
+                gnutls_pubkey_verify_data2(key, scheme, flags, content, signature) >= 0
+            }
+        }
+    }
+}

@@ -1,0 +1,44 @@
+/// A command to the load generator, sent as a line on its stdin.
+enum LoadGeneratorCommand: Equatable {
+    /// Send new requests to the nodes on these ports, letting in-flight requests finish.
+    case ports([Int])
+    /// The node at this index is about to be killed, so its lost requests are expected.
+    case kill(Int)
+    /// The node at this index has restarted on this port.
+    case restarted(Int, port: Int)
+    /// Send this many requests a second, 1 to 10,000.
+    case rate(Int)
+    /// Start a new latency measurement window.
+    case window
+    case end
+
+    /// Parses a line, or returns nil if it is malformed.
+    init?(line: String) {
+        let words = line.split(separator: " ")
+        let numbers = words.dropFirst().compactMap { Int($0) }
+        guard let word = words.first, numbers.count == words.count - 1 else { return nil }
+        switch (word, numbers.count) {
+        case ("ports", 1...16) where numbers.allSatisfy(Self.isPort): self = .ports(numbers)
+        case ("kill", 1) where numbers[0] >= 0: self = .kill(numbers[0])
+        case ("back", 2) where numbers[0] >= 0 && Self.isPort(numbers[1]):
+            self = .restarted(numbers[0], port: numbers[1])
+        case ("rate", 1) where (1...10_000).contains(numbers[0]): self = .rate(numbers[0])
+        case ("window", 0): self = .window
+        case ("end", 0): self = .end
+        default: return nil
+        }
+    }
+
+    var line: String {
+        switch self {
+        case .ports(let ports): "ports " + ports.map { "\($0)" }.joined(separator: " ")
+        case .kill(let node): "kill \(node)"
+        case .restarted(let node, let port): "back \(node) \(port)"
+        case .rate(let rate): "rate \(rate)"
+        case .window: "window"
+        case .end: "end"
+        }
+    }
+
+    private static func isPort(_ number: Int) -> Bool { (1...65_535).contains(number) }
+}

@@ -1,0 +1,77 @@
+import Control
+import Glibc
+import NIOCore
+import Statistics
+
+extension Demo {
+    /// The request rate during the comparison, about three quarters of the backends' capacity.
+    private static let comparisonRate = 400
+    /// The time for counts and queues to reach a steady state.
+    private static let settling = Duration.milliseconds(300)
+
+    /// Measures the cluster under load, and then the same nodes without a cluster under the same load.
+    func playComparison(until due: ContinuousClock.Instant) throws {
+        sendToBackends("calm")
+        standaloneNodes = (1...Self.shares.count).map { DemoNode(name: "lone-\($0)", files: files) }
+        for node in standaloneNodes { try node.start(backendPorts, cluster: nil) }
+        try sendLoadCommand(.rate(Self.comparisonRate))
+        for node in standaloneNodes { try awaitReady(node) }
+        // Recently failed backends must be up on all nodes, or the two runs would not be comparable.
+        _ = try wait(atMost: .seconds(4)) {
+            (self.nodes + self.standaloneNodes).allSatisfy { ($0.backends() ?? []).allSatisfy { $0.state == .up } }
+        }
+        try hold(until: .now + Self.settling)
+        let window = max(.milliseconds(700), (due - ContinuousClock.now - Self.settling) / 2)
+        eventLog.log(
+            "\(Self.comparisonRate) requests a second, to the cluster for \(DemoNumberFormat.seconds(window)) ..."
+        )
+        let with = try measure(window)
+        isTargetingCluster = false
+        try sendLoadCommand(.ports(standaloneNodes.map(\.port)))
+        try hold(until: .now + Self.settling)
+        eventLog.log("  ... and to the same three nodes without a cluster for \(DemoNumberFormat.seconds(window))")
+        let without = try measure(window)
+        let result = DemoComparison(rate: Self.comparisonRate, clustered: with, standalone: without)
+        comparison = result
+        for line in result.lines { eventLog.log("  \(line)") }
+        if script.repeats { try returnToCluster() }
+    }
+
+    private func measure(_ window: Duration) throws -> DemoComparison.RunResult {
+        try sendLoadCommand(.window)
+        let first = DemoBackendReport.moment(at: .now())
+        let began = ContinuousClock.now
+        evenness = LoadEvenness(weights: DemoBackendKind.allCases.map(\.weight), moments: first...Int.max)
+        try hold(until: began + window)
+        let report = try sendLoadCommand(.window)
+        defer { evenness = nil }
+        return DemoComparison.RunResult(
+            seconds: (ContinuousClock.now - began).inSeconds,
+            responses: report.windowResponses,
+            maxOverMean: evenness?.maxOverMean,
+            p50: report.windowP50,
+            p99: report.windowP99
+        )
+    }
+
+    private func returnToCluster() throws {
+        isTargetingCluster = true
+        try sendLoadCommand(.ports(nodes.map(\.port)))
+        try sendLoadCommand(.rate(Self.rate))
+        sendToBackends("moody")
+        // Let requests to the standalone nodes complete first.
+        try hold(until: .now + .seconds(1))
+        for node in standaloneNodes {
+            guard let process = node.process else { continue }
+            process.send(signal: SIGTERM)
+            guard process.waitForExit(until: .now + .seconds(10)) == .exited(0) else {
+                throw DemoError.endedBadly([node.name], log: files.log(of: node.name))
+            }
+        }
+        standaloneNodes = []
+    }
+
+    private func sendToBackends(_ word: String) {
+        for backend in backends { _ = backend.process.writeLine(word) }
+    }
+}

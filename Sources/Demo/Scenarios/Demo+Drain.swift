@@ -1,0 +1,40 @@
+import Control
+import Statistics
+
+extension Demo {
+    /// Drains a backend through one node and undrains it through another.
+    func playDrain(until due: ContinuousClock.Instant) throws {
+        let kind = DemoBackendKind.slow
+        let (drainer, undrainer) = (nodes[1], nodes[0])
+        let began = ContinuousClock.now
+        let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
+        let inFlight = inFlight(at: kind)
+        try command(.drain(true), kind, at: drainer)
+        let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
+        eventLog.log(
+            "drain of \(target) requested via \(drainer.name), \(inFlight) in flight there: "
+                + DemoNumberFormat.outcome(took, "applied on all three")
+        )
+        let idle = try wait(atMost: .seconds(5)) { self.inFlight(at: kind) == 0 }
+        if idle == nil {
+            eventLog.log("  it still has requests in flight")
+        } else {
+            let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
+            eventLog.log("  nothing in flight there any more after \(took); none was cut off")
+        }
+        try hold(until: due - max(.zero, due - began) * 0.3)
+        try command(.drain(false), kind, at: undrainer)
+        let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
+        eventLog.log(
+            "  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all three"))"
+        )
+        try hold(until: due)
+    }
+
+    /// The sum of all nodes' local in-flight counts for a backend.
+    private func inFlight(at kind: DemoBackendKind) -> Int {
+        nodes.reduce(0) { sum, node in
+            sum + ((node.backends() ?? []).first { $0.name == kind.rawValue }?.inFlight.local ?? 0)
+        }
+    }
+}

@@ -1,0 +1,77 @@
+import Control
+import Statistics
+
+extension Demo {
+    /// Kills the busiest node, shows how the others react, and restarts it.
+    func playKill(until due: ContinuousClock.Instant) throws {
+        let began = ContinuousClock.now
+        let node = nodes[0]
+        let others = Array(nodes.dropFirst())
+        let inFlight = (node.backends() ?? []).reduce(0) { $0 + $1.inFlight.local }
+        let cutBefore = load?.report.lostToKill ?? 0
+        try sendLoadCommand(.kill(0))
+        let killed = ContinuousClock.now
+        node.kill()
+        eventLog.log(
+            "kill -9 \(node.name), which has \(Self.shares[0]) % of the clients and \(inFlight) requests in flight"
+        )
+        let watchers = others.map(\.name).joined(separator: " and ")
+        if try waitForState(of: node, among: others, atMost: .seconds(5), where: { $0 != .alive }) {
+            let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - killed)
+            eventLog.log("  \(watchers) suspect it after \(took); its clients failed over to them")
+        }
+        if try waitForState(of: node, among: others, atMost: .seconds(10), where: { $0 == .dead }) {
+            eventLog.log(
+                "  they declare it dead after \(DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - killed))"
+            )
+            logCounts(of: others)
+        } else {
+            eventLog.log("  they did not declare it dead within 10 s")
+        }
+        // Only requests in flight at the kill were lost. Later ones went to other nodes.
+        let cut = (load?.report.lostToKill ?? 0) - cutBefore
+        eventLog.log("  \(cut) requests were cut off with it; all later ones went to the others")
+        try hold(until: began + max(.zero, due - began) * 0.75)
+        try restart(node)
+        try hold(until: due)
+    }
+
+    private func restart(_ node: DemoNode) throws {
+        let began = ContinuousClock.now
+        try startMember(node)
+        try awaitReady(node)
+        try sendLoadCommand(.restarted(0, port: node.port))
+        let ready = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
+        let joined = try wait(atMost: .seconds(5)) { self.nodes.allSatisfy { self.seesAll($0) } }
+        let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
+        let outcome = joined == nil ? "not all see it yet" : "all see it after \(took)"
+        eventLog.log("  \(node.name) started again: ready after \(ready), its clients are back; \(outcome)")
+    }
+
+    private func waitForState(
+        of node: DemoNode,
+        among others: [DemoNode],
+        atMost limit: Duration,
+        where isAsWanted: (MemberReport.State) -> Bool
+    ) throws -> Bool {
+        let began = ContinuousClock.now
+        while ContinuousClock.now - began < limit {
+            let agree = others.allSatisfy { other in
+                other.members().contains { $0.name == node.name && isAsWanted($0.state) }
+            }
+            if agree { return true }
+            try hold(until: .now + .milliseconds(10))
+        }
+        return false
+    }
+
+    /// Shows that the dead node's load is no longer counted: the cluster total equals the survivors' local counts.
+    private func logCounts(of others: [DemoNode]) {
+        let reports = others.map { $0.backends() ?? [] }
+        let own = reports.map { $0.reduce(0) { $0 + $1.inFlight.local } }
+        let counted = reports.map { $0.reduce(0) { $0 + $1.inFlight.cluster } }
+        let text = zip(others, counted).map { "\($0.name) counts \($1)" }.joined(separator: ", ")
+        let sum = own.reduce(0, +)
+        eventLog.log("  its load no longer counts: in flight cluster-wide, \(text); the two have \(sum) themselves")
+    }
+}

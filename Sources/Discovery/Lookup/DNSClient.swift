@@ -1,0 +1,125 @@
+import CLinux
+import Glibc
+import Synchronization
+
+struct DNSQuery: Sendable {
+    /// The fully qualified name, without a trailing dot.
+    var name: String
+    var type: DNSRecordType
+    var settings: NameServerSettings
+    /// Whether to use TCP, because a UDP response may be truncated.
+    var forcesTCP = false
+    /// Called once with the reply, on the DNS thread.
+    var completion: @Sendable (DNSReply) -> Void
+}
+
+/// Runs concurrent DNS queries on a dedicated thread.
+final class DNSClient: Sendable {
+    /// The maximum number of queries in flight; others wait.
+    ///
+    /// dnsmasq rejects more than 150.
+    private static let limit = 100
+
+    private struct Inbox {
+        var questions: [DNSQuery] = []
+        var isStopped = false
+    }
+
+    /// An eventfd that wakes the thread; closed by the thread.
+    private let wakeupDescriptor: CInt
+    private let inbox = Mutex(Inbox())
+
+    /// Starts the thread, which lives until ``stop()``.
+    init() {
+        let wakeupDescriptor = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
+        precondition(
+            wakeupDescriptor >= 0,
+            "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))"
+        )
+        self.wakeupDescriptor = wakeupDescriptor
+        precondition(BlockingWorkThread.start { self.run() }, "cannot start the DNS client's thread")
+    }
+
+    func query(
+        _ name: String,
+        _ type: DNSRecordType,
+        of settings: NameServerSettings,
+        forcesTCP: Bool = false
+    ) async -> DNSReply {
+        await withCheckedContinuation { continuation in
+            let question = DNSQuery(name: name, type: type, settings: settings, forcesTCP: forcesTCP) {
+                continuation.resume(returning: $0)
+            }
+            updateAndWake { $0.questions.append(question) }
+        }
+    }
+
+    /// Stops the thread.
+    ///
+    /// No queries may follow.
+    func stop() {
+        updateAndWake { $0.isStopped = true }
+    }
+
+    private func updateAndWake(_ change: (inout Inbox) -> Void) {
+        inbox.withLock { inbox in
+            change(&inbox)
+            // Written while the lock is held, because the thread closes the descriptor after it has seen the end.
+            var one: UInt64 = 1
+            _ = write(wakeupDescriptor, &one, MemoryLayout<UInt64>.size)
+        }
+    }
+
+    // MARK: On the thread
+
+    private func run() {
+        var channels: [NameServerChannel] = []
+        var waiting: [DNSQuery] = []
+        while true {
+            let (new, isStopped) = inbox.withLock { inbox in
+                defer { inbox.questions = [] }
+                return (inbox.questions, inbox.isStopped)
+            }
+            if isStopped { break }
+            waiting += new
+            var sent = 0
+            while sent < waiting.count, channels.reduce(0, { $0 + $1.count }) < Self.limit {
+                Self.send(waiting[sent], by: &channels)
+                sent += 1
+            }
+            waiting.removeFirst(sent)
+            wait(for: channels)
+        }
+        close(wakeupDescriptor)
+    }
+
+    /// Sends a query through the channel with its settings; outdated channels are closed once idle.
+    private static func send(_ question: DNSQuery, by channels: inout [NameServerChannel]) {
+        let forcesTCP = question.forcesTCP
+        if let channel = channels.first(where: {
+            $0.forcesTCP == forcesTCP && $0.settings == question.settings
+        }) {
+            return channel.query(question)
+        }
+        channels.removeAll { $0.count == 0 && $0.settings != question.settings }
+        guard let channel = NameServerChannel(question.settings, forcesTCP: forcesTCP) else {
+            return question.completion(.failure)
+        }
+        channels.append(channel)
+        channel.query(question)
+    }
+
+    /// Waits for events or new queries, and lets the channels process them.
+    private func wait(for channels: [NameServerChannel]) {
+        var waits = [pollfd(fd: wakeupDescriptor, events: Int16(POLLIN), revents: 0)]
+        let ranges = channels.map { channel in
+            let start = waits.count
+            waits += channel.pollDescriptors
+            return start..<waits.count
+        }
+        _ = poll(&waits, nfds_t(waits.count), channels.compactMap(\.nextTimeout).min() ?? -1)
+        var rung: UInt64 = 0
+        if waits[0].revents != 0 { _ = read(wakeupDescriptor, &rung, MemoryLayout<UInt64>.size) }
+        for (channel, range) in zip(channels, ranges) { channel.advance(waits[range]) }
+    }
+}

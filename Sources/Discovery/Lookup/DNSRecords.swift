@@ -1,0 +1,134 @@
+import ApusConfiguration
+import Base
+import CAres
+import Glibc
+
+/// The relevant records of a DNS response.
+struct DNSRecords: Sendable, Equatable {
+    var addresses: [ScopedAddress] = []
+    /// The SRV records of the name, in the answer's order.
+    var services: [ServiceRecord] = []
+    /// The first CNAME target.
+    var alias: String?
+    /// The number of records in the answer, including irrelevant ones.
+    var count = 0
+    /// Whether the answer did not fit into a datagram, so that records are missing.
+    var isTruncated = false
+    /// The shortest time to live among the records; for an answer without records, how long that is valid.
+    var lifetime = Duration.zero
+
+    init() {}
+
+    /// Parses a DNS message; nil when it is invalid.
+    init?(_ message: UnsafeBufferPointer<UInt8>) {
+        var parser = ns_msg()
+        guard let start = message.baseAddress, ns_initparse(start, CInt(message.count), &parser) == 0 else {
+            return nil
+        }
+        var lifetimes: [UInt32] = []
+        var isWhole = true
+        let isRead = Self.read(&parser, ns_s_an, count: parser._counts.1) { record in
+            lifetimes.append(record.ttl)
+            if let address = Self.address(record) { addresses.append(address) }
+            if record.type == DNSRecordType.alias.rawValue, alias == nil {
+                alias = Self.target(record, at: 0, in: message)
+            }
+            guard record.type == DNSRecordType.service.rawValue else { return }
+            if let target = Self.target(record, at: 6, in: message) {
+                if let service = Self.service(record, target: target) { services.append(service) }
+            } else {
+                isWhole = false
+            }
+        }
+        guard isRead, isWhole else { return nil }
+        count = Int(parser._counts.1)
+        isTruncated = Self.isTruncated(message)
+        if count == 0 {
+            // RFC 2308, 5: how long an answer without records is valid follows from the zone's SOA record.
+            _ = Self.read(&parser, ns_s_ns, count: parser._counts.2) { record in
+                if let lifetime = Self.negativeTTL(record) { lifetimes.append(lifetime) }
+            }
+        } else if !services.isEmpty {
+            var known: [String: [ScopedAddress]] = [:]
+            // The additional section is optional: targets whose addresses are missing there are looked up separately.
+            _ = Self.read(&parser, ns_s_ar, count: parser._counts.3) { record in
+                guard let address = Self.address(record) else { return }
+                lifetimes.append(record.ttl)
+                known[Self.owner(record).lowercased(), default: []].append(address)
+            }
+            for index in services.indices { services[index].addresses = known[services[index].target] ?? [] }
+        }
+        lifetime = lifetimes.map(Self.duration).min() ?? .zero
+    }
+
+    /// Whether the TC bit is set in the message header (RFC 1035 section 4.1.1).
+    static func isTruncated(_ message: UnsafeBufferPointer<UInt8>) -> Bool { message.count > 2 && message[2] & 2 != 0 }
+
+    /// Whether all records of a section could be read.
+    private static func read(
+        _ parser: inout ns_msg,
+        _ section: ns_sect,
+        count: UInt16,
+        _ take: (ns_rr) -> Void
+    ) -> Bool {
+        var record = ns_rr()
+        for index in 0..<CInt(count) {
+            guard ns_parserr(&parser, section, index, &record) == 0 else { return false }
+            if record.rr_class == UInt16(ns_c_in.rawValue) { take(record) }
+        }
+        return true
+    }
+
+    /// A time to live; one with the highest bit set counts as zero (RFC 2181, 8).
+    private static func duration(_ lifetime: UInt32) -> Duration {
+        .seconds(lifetime > UInt32(Int32.max) ? 0 : Int64(lifetime))
+    }
+
+    private static func data(_ record: ns_rr) -> UnsafeBufferPointer<UInt8> {
+        UnsafeBufferPointer(start: record.rdata, count: Int(record.rdlength))
+    }
+
+    private static func owner(_ record: ns_rr) -> String {
+        withUnsafeBytes(of: record.name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
+    }
+
+    private static func address(_ record: ns_rr) -> ScopedAddress? {
+        switch (record.type, record.rdlength) {
+        case (DNSRecordType.ipv4.rawValue, 4), (DNSRecordType.ipv6.rawValue, 16):
+            ScopedAddress(bytes: Array(data(record)))
+        default: nil
+        }
+    }
+
+    /// The target name in an SRV or CNAME record, with whatever characters it has; nil for invalid bytes.
+    private static func target(_ record: ns_rr, at start: Int, in message: UnsafeBufferPointer<UInt8>) -> String? {
+        let data = data(record)
+        guard data.count > start, let first = message.baseAddress, let name = data.baseAddress else { return nil }
+        var text = [CChar](repeating: 0, count: Int(NS_MAXDNAME))
+        guard ns_name_uncompress(first, first + message.count, name + start, &text, text.count) > 0 else { return nil }
+        return CStringDecoder.string(text).lowercased()
+    }
+
+    /// Parses an SRV record: priority, weight and port precede the target (RFC 2782).
+    private static func service(_ record: ns_rr, target: String) -> ServiceRecord? {
+        let data = data(record)
+        let numbers = [0, 2, 4].map { Int(data[$0]) << 8 | Int(data[$0 + 1]) }
+        // The target "." means that the service does not exist. Other targets must be valid domain names, since the text may come
+        // from anybody and is written to logs and terminals.
+        guard numbers[2] != 0, NameSyntax.isDomain(target) else { return nil }
+        return ServiceRecord(target: target, port: numbers[2], priority: numbers[0], weight: numbers[1])
+    }
+
+    private static func negativeTTL(_ record: ns_rr) -> UInt32? {
+        let data = data(record)
+        guard record.type == UInt16(ns_t_soa.rawValue), data.count > 20 else { return nil }
+        return min(record.ttl, data.suffix(4).reduce(0) { $0 << 8 | UInt32($1) })
+    }
+}
+
+enum DNSRecordType: UInt16, Sendable {
+    case ipv4 = 1
+    case alias = 5
+    case ipv6 = 28
+    case service = 33
+}

@@ -1,0 +1,55 @@
+import ApusConfiguration
+import Base
+
+/// All lists that pools' backends are made from.
+struct DiscoveredLists: Sendable {
+    /// Addresses by host name, in lower case.
+    var hosts: WatchedLists<String, ScopedAddress>
+    /// SRV records by their name.
+    var services: WatchedLists<String, ServiceRecord>
+    var files: WatchedLists<String, BackendListEntry>
+    var remote: WatchedLists<RemoteListKey, BackendListEntry>
+    /// Externally supplied backend lists by name.
+    var supplied: [String: [BackendListEntry]] = [:]
+    /// The reachable family of dual-stack hosts that have several addresses in one family.
+    var families: WatchedLists<Endpoint, AddressFamily>
+
+    init(_ settings: Configuration.ResolverSettings) {
+        let hold = (empty: settings.hold.empty, failed: settings.hold.failed)
+        hosts = .init(interval: settings.interval, hold: .init(empty: hold.empty, failed: hold.failed))
+        services = .init(interval: settings.interval, hold: .init(empty: hold.empty, failed: hold.failed))
+        // A list from a file stays in use until the file itself can be read again: only its author can remove backends.
+        files = .init(interval: BackendFile.interval, hold: .init(empty: hold.empty, failed: nil))
+        // The same applies to URL lists, each of which has its own interval.
+        remote = .init(interval: .zero ... .zero, hold: .init(empty: hold.empty, failed: nil))
+        families = .init(interval: AddressFamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
+    }
+
+    /// Applies new settings; known lists are kept.
+    mutating func apply(_ settings: Configuration.ResolverSettings) {
+        let new = DiscoveredLists(settings)
+        (hosts.interval, hosts.hold) = (new.hosts.interval, new.hosts.hold)
+        (services.interval, services.hold) = (new.services.interval, new.services.hold)
+        files.hold = new.files.hold
+        remote.hold = new.remote.hold
+    }
+
+    /// Whether there is no list that could change by itself.
+    var areEmpty: Bool { hosts.isEmpty && services.isEmpty && files.isEmpty && remote.isEmpty && families.isEmpty }
+
+    /// The names of lists that a pool needs and that were never read.
+    func unread(of pool: String) -> [String] {
+        hosts.unread(of: pool) + services.unread(of: pool) + files.unread(of: pool)
+            + remote.unread(of: pool).map(\.name)
+    }
+
+    /// Whether a lookup has ended for each list that pools need.
+    var allHaveResults: Bool {
+        hosts.allHaveResults && services.allHaveResults && files.allHaveResults && remote.allHaveResults
+            && families.allHaveResults
+    }
+}
+
+enum AddressFamily: Sendable, Equatable {
+    case ipv4, ipv6
+}

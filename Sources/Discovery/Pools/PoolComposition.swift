@@ -1,0 +1,171 @@
+import ApusConfiguration
+import Base
+
+/// Composes a pool's backends from the configuration, discovered lists and operator overrides.
+///
+/// A host with at most one address per family becomes one backend with the entry's name. Otherwise each address of one
+/// family becomes a backend named after the address, which keeps the hostname for TLS and health checks.
+struct PoolComposition: Sendable {
+    /// In the order of the configuration, then of its lists, then of operators' additions.
+    private(set) var backends: [Pool.Backend] = []
+    /// Hosts whose addresses are needed.
+    private(set) var hosts: Set<String> = []
+    /// The endpoints whose address family must be probed.
+    private(set) var families: Set<Endpoint> = []
+    /// Whether backends are missing because their hosts have not been looked up yet.
+    private(set) var isPartial = false
+    /// Backends that are left out, with the reasons.
+    private(set) var omitted: [String] = []
+    /// The backends made from hosts with several addresses, to be reused the next time.
+    private(set) var expansions: [Endpoint: HostExpansion] = [:]
+
+    /// Whether the pool cannot have backends on Unix sockets; such ones can only come from lists and operators.
+    private let rejectsUnixSockets: Bool
+    private var removed: Set<Endpoint> = []
+    private var addresses: Set<Endpoint> = []
+    private var names: Set<String> = []
+    private let before: [Endpoint: HostExpansion]
+
+    /// Composes a pool's backends.
+    ///
+    /// - Parameters:
+    ///   - pool: The pool as it is configured.
+    ///   - additions: Operators' additions and removals of its backends.
+    ///   - lists: All known lists.
+    ///   - refusesUnixSockets: Whether the pool cannot have backends on Unix sockets.
+    ///   - before: The ``expansions`` of the previous composition.
+    ///   - count: The previous number of backends, for which memory is reserved.
+    init(
+        _ pool: Pool,
+        additions: [BackendAddition],
+        lists: DiscoveredLists,
+        rejectsUnixSockets: Bool,
+        before: [Endpoint: HostExpansion] = [:],
+        count: Int = 0
+    ) {
+        self.rejectsUnixSockets = rejectsUnixSockets
+        self.before = before
+        backends.reserveCapacity(count)
+        names.reserveCapacity(count)
+        addresses.reserveCapacity(count)
+        removed = Set(additions.filter { $0.change == .removed }.map(\.address))
+        for backend in pool.backends {
+            var entry = PoolEntry(backend)
+            entry.isConfigured = true
+            add(entry, lists)
+        }
+        for source in pool.sources {
+            for entry in Self.entries(of: source, for: pool.name, lists) { add(entry, lists) }
+        }
+        // Sorted, because nodes receive overrides in different orders.
+        for addition in additions.sorted(by: { $0.address.text < $1.address.text }) {
+            guard case .added(let weight) = addition.change else { continue }
+            var added = Pool.Backend.template
+            (added.name, added.address, added.weight) = (addition.address.text, addition.address, weight)
+            add(PoolEntry(added), lists)
+        }
+    }
+
+    private static func entries(of source: Pool.BackendSource, for pool: String, _ lists: DiscoveredLists)
+        -> [PoolEntry]
+    {
+        switch source.kind {
+        case .srvRecords(let name):
+            let records = lists.services[name.lowercased()]?.cached.values ?? []
+            return PoolEntry.entries(of: records, service: name, template: source.template)
+        case .file(let path):
+            return (lists.files[path]?.cached.values ?? []).map { PoolEntry($0.backend(source.template)) }
+        case .supplied(let name):
+            return (lists.supplied[name] ?? []).map { PoolEntry($0.backend(source.template)) }
+        case .url(let list):
+            let values = lists.remote[RemoteListKey(pool: pool, name: list.name)]?.cached.values ?? []
+            return values.map { value in
+                var entry = PoolEntry(value.backend(source.template))
+                entry.isRemote = true
+                return entry
+            }
+        }
+    }
+
+    private mutating func add(_ entry: PoolEntry, _ lists: DiscoveredLists) {
+        guard !removed.contains(entry.address) else { return }
+        switch entry.backend.address {
+        case .unix where rejectsUnixSockets:
+            omitted.append("\(entry.backend.name): the pool cannot use Unix sockets")
+        case .unix where entry.isRemote:
+            omitted.append("\(entry.backend.name): a list at a URL cannot name this host's Unix sockets")
+        case .ip, .unix:
+            guard addresses.insert(entry.address).inserted else { return }
+            var backend = entry.backend
+            backend.entry = entry.service
+            append(backend)
+        case .host(let host, let port):
+            addHost(host.lowercased(), port: port, of: entry, lists)
+        }
+    }
+
+    private mutating func addHost(_ host: String, port: Int, of entry: PoolEntry, _ lists: DiscoveredLists) {
+        var found = entry.knownAddresses
+        if found.isEmpty {
+            hosts.insert(host)
+            let held = lists.hosts[host]?.cached
+            // The backend is added once the lookup completes.
+            guard held?.hasResult == true || entry.isConfigured else {
+                isPartial = true
+                return
+            }
+            found = held?.values ?? []
+        }
+        var backend = entry.backend
+        guard !found.isEmpty else {
+            backend.entry = entry.service
+            append(backend)
+            return
+        }
+        let (ipv6, ipv4) = (found.filter(\.isIPv6), found.filter { !$0.isIPv6 })
+        guard backend.addresses == .all, ipv6.count > 1 || ipv4.count > 1 else {
+            add(backend, at: found.map { .ip($0.text, port: port) }, of: entry)
+            return
+        }
+        let hostEndpoint = Endpoint.host(host, port: port)
+        var used = ipv4.isEmpty ? ipv6 : ipv4
+        if !ipv6.isEmpty, !ipv4.isEmpty {
+            families.insert(hostEndpoint)
+            if lists.families[hostEndpoint]?.cached.values == [.ipv6] { used = ipv6 }
+        }
+        backend.entry = entry.service ?? backend.name
+        let expansion = HostExpansion(of: backend, at: used, port: port, before: before[hostEndpoint])
+        expansions[hostEndpoint] = expansion
+        for backend in expansion.backends {
+            let address = backend.resolved[0]
+            if !removed.contains(address), addresses.insert(address).inserted { append(backend) }
+        }
+    }
+
+    /// Adds a host with the addresses that the pool does not have yet; if there are none, adds nothing.
+    private mutating func add(_ backend: Pool.Backend, at endpoints: [Endpoint], of entry: PoolEntry) {
+        let free = endpoints.filter { !removed.contains($0) && !addresses.contains($0) }
+        guard !free.isEmpty else { return }
+        addresses.formUnion(free)
+        var backend = backend
+        backend.resolved = free
+        backend.entry = entry.service
+        append(backend)
+    }
+
+    private mutating func append(_ backend: Pool.Backend) {
+        guard backends.count < Pool.backendLimit else {
+            if backends.count == Pool.backendLimit, omitted.last != Self.overLimitMessage {
+                omitted.append(Self.overLimitMessage)
+            }
+            return
+        }
+        guard names.insert(backend.name).inserted else {
+            omitted.append("\(backend.name): duplicate backend name")
+            return
+        }
+        backends.append(backend)
+    }
+
+    private static let overLimitMessage = "all beyond \(Pool.backendLimit) backends"
+}

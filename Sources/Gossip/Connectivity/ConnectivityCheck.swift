@@ -1,0 +1,113 @@
+/// Checks this node's UDP and TCP connectivity to other members.
+struct ConnectivityCheck: Sendable {
+    /// The network path to one member.
+    struct Path: Sendable {
+        /// The progress of the TCP probe.
+        enum TCPProbeState: Sendable {
+            /// Not sent yet.
+            case none
+            /// Waiting for the response.
+            case open
+            /// Succeeded or failed.
+            case finished
+        }
+
+        let peer: ConnectivityPeer
+        var result = ConnectivityResult()
+        /// The sequence numbers of the pings sent.
+        var pings: [UInt64] = []
+        /// When the next ping is due, or when the last one times out.
+        var nextPing = Duration.zero
+        var stream = TCPProbeState.none
+    }
+
+    /// Pings without a response after which UDP counts as blocked: packet loss alone sometimes causes three in a row.
+    private static let pingsMax = 4
+    /// The interval between pings to one member, and the timeout of the last one.
+    private static let pingInterval = Duration.milliseconds(300)
+    /// The most pings sent in one step.
+    private static let pingsPerStep = 32
+    /// The maximum number of concurrent TCP probes.
+    private static let streamsMax = 6
+    /// The time between two steps.
+    private static let stepInterval = Duration.milliseconds(50)
+    /// The time after which the check ends; what was not found out by then stays unknown.
+    private static let timeout = Duration.seconds(10)
+    /// The maximum number of surveys that share one check.
+    private static let surveysMax = 16
+
+    /// The IDs of the surveys that this check serves.
+    private var surveys: [UInt64]
+    /// The paths to the members.
+    var paths: [Path]
+    private let deadline: Duration
+    /// When the next step is due; nil once the check is over.
+    private(set) var dueAt: Duration?
+
+    /// Starts probing `members` for the survey with the given ID.
+    init(for survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
+        surveys = [survey]
+        paths = members.map { Path(peer: $0) }
+        deadline = now + Self.timeout
+        dueAt = now
+    }
+
+    /// The results so far.
+    var response: ConnectivityResponse {
+        ConnectivityResponse(
+            isFinished: dueAt == nil,
+            entries: paths.map { .init(name: $0.peer.nameHash, result: $0.result) }
+        )
+    }
+
+    /// Whether this check serves a survey.
+    ///
+    /// A running check adopts every new survey.
+    mutating func serves(_ survey: UInt64) -> Bool {
+        if surveys.contains(survey) { return true }
+        guard dueAt != nil else { return false }
+        if surveys.count < Self.surveysMax { surveys.append(survey) }
+        return true
+    }
+
+    /// Marks members unreachable over UDP after too many lost pings, and returns the indices of the paths due for a
+    /// ping.
+    mutating func takePings(now: Duration) -> [Int] {
+        var due: [Int] = []
+        for index in paths.indices where paths[index].result.udp == nil && paths[index].nextPing <= now {
+            if paths[index].pings.count >= Self.pingsMax {
+                paths[index].result.udp = false
+            } else if due.count < Self.pingsPerStep {
+                paths[index].nextPing = now + Self.pingInterval
+                due.append(index)
+            }
+        }
+        return due
+    }
+
+    /// The index of the next path to send a TCP probe on; nil while enough are in progress.
+    var nextStream: Int? {
+        guard paths.count(where: { $0.stream == .open }) < Self.streamsMax else { return nil }
+        return paths.firstIndex { $0.stream == .none }
+    }
+
+    /// Schedules the next step, or ends the check.
+    mutating func endStep(now: Duration) {
+        let isKnown = paths.allSatisfy { $0.result.udp != nil && $0.result.tcp != nil }
+        dueAt = isKnown || now >= deadline ? nil : min(now + Self.stepInterval, deadline)
+    }
+
+    /// Handles an ack and returns whether it belongs to this check.
+    mutating func handleAck(_ sequence: UInt64, of sender: MemberIdentity) -> Bool {
+        let index = paths.firstIndex { $0.peer.name == sender.name && $0.pings.contains(sequence) }
+        guard let index else { return false }
+        paths[index].result.udp = true
+        return true
+    }
+
+    mutating func endStream(to name: UInt64, passes: Bool) {
+        guard let index = paths.firstIndex(where: { $0.peer.nameHash == name && $0.stream == .open }) else { return }
+        paths[index].stream = .finished
+        paths[index].result.tcp = passes
+    }
+}

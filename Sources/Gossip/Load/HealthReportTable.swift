@@ -1,0 +1,69 @@
+/// The health reports received from one peer, kept to forward to members that join later.
+struct HealthReportTable: Sendable {
+    private struct Entry: Sendable {
+        var isUp: Bool
+        var streak: UInt16
+        var checkedAt: Duration
+        /// When the member saw the backend come up.
+        var upSince: Duration?
+        var reportedAt: Duration
+        /// When the health report came from the member itself; nil when it came in a state transfer.
+        var receivedDirectlyAt: Duration?
+    }
+
+    private var stored: [BackendKey: Entry] = [:]
+
+    var isEmpty: Bool { stored.isEmpty }
+
+    /// Merges up to `max` health reports and returns those that are newer than the stored ones.
+    ///
+    /// For forwarded reports, `trust` is how long a directly received report takes precedence. It is nil for reports
+    /// that arrive in order from the member itself.
+    mutating func receive(_ healthReports: [HealthReport], now: Duration, max: Int, after trust: Duration?)
+        -> [HealthReport]
+    {
+        healthReports.filter { healthReport in
+            let checkedAt = now - .milliseconds(Int64(healthReport.ageMilliseconds))
+            if let old = stored[healthReport.key] {
+                if let trust {
+                    // A state transfer may have taken seconds, which the ages in it do not include.
+                    guard checkedAt > old.checkedAt, old.receivedDirectlyAt.map({ now - $0 > trust }) ?? true else {
+                        return false
+                    }
+                }
+            } else if stored.count >= max {
+                return false
+            }
+            stored[healthReport.key] = Entry(
+                isUp: healthReport.isUp,
+                streak: healthReport.streak,
+                checkedAt: checkedAt,
+                upSince: healthReport.upForMilliseconds.map { now - .milliseconds(Int64($0)) },
+                reportedAt: now,
+                receivedDirectlyAt: trust == nil ? now : nil
+            )
+            return true
+        }
+    }
+
+    /// Returns the reports refreshed within the given time, with updated ages, sorted by backend.
+    func fresh(now: Duration, within: Duration) -> [HealthReport] {
+        stored.filter { now - $0.value.reportedAt <= within }.sorted { $0.key < $1.key }.map { key, stored in
+            HealthReport(
+                key: key,
+                isUp: stored.isUp,
+                streak: stored.streak,
+                ageMilliseconds: UInt32(clamping: (now - stored.checkedAt).wholeMilliseconds),
+                upForMilliseconds: stored.upSince.map { UInt32(clamping: (now - $0).wholeMilliseconds) }
+            )
+        }
+    }
+
+    /// Removes reports that have not been refreshed for `age`.
+    mutating func forget(now: Duration, after age: Duration) {
+        guard !stored.isEmpty else { return }
+        if stored.contains(where: { now - $0.value.reportedAt > age }) {
+            stored = stored.filter { now - $0.value.reportedAt <= age }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+/// The state of connectivity checks between members.
+struct ConnectivityState: Sendable {
+    /// This node's own check of which members it reaches; kept after it has ended, so that others can fetch the result.
+    var check: ConnectivityCheck?
+    /// The cluster-wide survey that an operator started on this node, if any.
+    var survey: ConnectivitySurvey?
+
+    /// When the next step is due; nil when there is nothing to do.
+    var dueAt: Duration? {
+        guard let check = check?.dueAt else { return survey?.dueAt }
+        return min(check, survey?.dueAt ?? check)
+    }
+}
+
+/// Connectivity surveys, in which every member probes the others and the operator's node collects the results.
+extension GossipMachine {
+    /// Connectivity checks open no exchange while this many are in progress, which reserves the rest for failure
+    /// detection.
+    private static let pathExchangesMax = 10
+    /// Members that were declared dead within this time may be alive but unreachable, so they are checked too.
+    private static let recentlyDeadWindow = Duration.seconds(600)
+    /// The maximum number of recently dead members to check.
+    ///
+    /// Each costs the other members several seconds.
+    private static let recentlyDeadMax = 16
+
+    /// Starts a connectivity survey.
+    ///
+    /// If one is already running, its result serves this request too.
+    mutating func surveyConnectivity() {
+        guard lifecycle == .running, nameConflict == nil, paths.survey == nil else { return }
+        let lost = table.gone.filter { slot in
+            slot > 0 && table.entries[slot].state == .dead && time - table.entries[slot].since < Self.recentlyDeadWindow
+        }
+        let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.recentlyDeadMax)
+        let members = ([0] + table.live + latest).map { ConnectivityPeer(table.entries[$0]) }
+        paths.survey = ConnectivitySurvey(random.next(), of: members, now: time)
+    }
+
+    mutating func advanceConnectivityChecks() {
+        continueSurvey()
+        continueCheck()
+    }
+
+    /// Responds to another member's path request with the results so far; the first request begins the check.
+    mutating func respondToConnectivityRequest(_ request: ConnectivityRequest) -> [UInt8] {
+        var writer = PayloadWriter(limit: settings.transferMax)
+        writer.pathResponse(findPaths(for: request))
+        writer.member(localRecord)
+        return writer.bytes
+    }
+
+    private mutating func findPaths(for request: ConnectivityRequest) -> ConnectivityResponse {
+        if let check = paths.check, paths.check?.serves(request.survey) == true { return check.response }
+        let wanted = Set(request.names)
+        let members = table.sorted.filter { $0 > 0 && wanted.contains(table.entries[$0].nameHash) }
+        let check = ConnectivityCheck(
+            for: request.survey,
+            of: members.map { ConnectivityPeer(table.entries[$0]) },
+            now: time
+        )
+        paths.check = check
+        return check.response
+    }
+
+    private mutating func continueSurvey() {
+        guard var survey = paths.survey, survey.dueAt <= time else { return }
+        while let index = survey.nextPoll(now: time) {
+            let end = survey.members[index].peer
+            if end.nameHash == localHash {
+                survey.markPending(index)
+                survey.receive(findPaths(for: survey.request), of: localHash, now: time)
+                continue
+            }
+            guard exchanges.count < Self.pathExchangesMax else { break }
+            var writer = PayloadWriter(limit: settings.transferMax)
+            writer.pathRequest(survey.request)
+            writer.member(localRecord)
+            guard openExchange(.survey(end.nameHash), to: end.address, request: writer.bytes) != nil else {
+                break
+            }
+            survey.markPending(index)
+        }
+        let result = survey.endStep(now: time)
+        paths.survey = result == nil ? survey : nil
+        if let result { effects.append(.surveyed(result)) }
+    }
+
+    private mutating func continueCheck() {
+        guard var check = paths.check, let due = check.dueAt, due <= time else { return }
+        for index in check.takePings(now: time) {
+            let sequence = nextSequence()
+            check.paths[index].pings.append(sequence)
+            var writer = PayloadWriter(limit: settings.payloadMax)
+            writer.ping(Ping(sequence: sequence, target: check.paths[index].peer.target))
+            // As long as the longest packet: a path that only passes short packets does not count as working.
+            writer.pad(to: settings.payloadMax)
+            send(writer, to: check.paths[index].peer.address)
+        }
+        while exchanges.count < Self.pathExchangesMax, let index = check.nextStream {
+            let end = check.paths[index].peer
+            var writer = PayloadWriter(limit: settings.transferMax)
+            writer.streamPing(end.target)
+            if nameConflict == nil { writer.member(localRecord) }
+            guard openExchange(.path(end.nameHash), to: end.address, request: writer.bytes) != nil else { break }
+            check.paths[index].stream = .open
+        }
+        check.endStep(now: time)
+        paths.check = check
+    }
+}

@@ -1,0 +1,146 @@
+import Base
+
+/// A last-writer-wins store of backend overrides, which keeps cleared ones as tombstones for a while.
+struct OverrideStore: Sendable {
+    /// The result of adding an override.
+    enum Outcome: Sendable, Equatable {
+        /// The override is now the current one for its subject.
+        case stored
+        /// The override is a duplicate, or older than the stored one.
+        case known
+        /// The override expired or was cleared longer ago than the retention period.
+        case expired
+        case rejected
+    }
+
+    /// All overrides, sorted by subject.
+    private(set) var all: [BackendOverride] = []
+    private var digests: [BackendOverride.Kind: UInt64] = [:]
+    /// The wall-clock time at which the next override expires or is purged.
+    private(set) var nextChange: UInt64?
+    private let max: Int
+    private let retention: UInt64
+    /// The wall clock at the last call of ``expire(wall:)``.
+    private var lastExpiryCheck: UInt64 = 0
+    /// The last result of ``takeActive(wall:)``, or nil before the first call.
+    private var published: [BackendOverride]?
+    /// Whether the active overrides may have changed since they were last published.
+    private var needsPublish = true
+    /// Whether the files on disk may differ from ``all``.
+    private var isUnsaved = false
+
+    /// Creates a store for up to `max` overrides of each kind, keeping inactive ones for `retention` milliseconds.
+    init(max: Int, retention: UInt64) {
+        self.max = max
+        self.retention = retention
+    }
+
+    /// A hash over all overrides of a kind that does not depend on their order.
+    func digest(of kind: BackendOverride.Kind) -> UInt64 { digests[kind] ?? 0 }
+
+    subscript(subject: BackendOverride.Subject) -> BackendOverride? {
+        let index = index(of: subject)
+        return index < all.count && all[index].subject == subject ? all[index] : nil
+    }
+
+    /// Stores an override unless the current one for its subject wins.
+    ///
+    /// `isRestored` is true if it was read from disk.
+    mutating func store(_ backendOverride: BackendOverride, wall: UInt64, isRestored: Bool = false) -> Outcome {
+        let index = index(of: backendOverride.subject)
+        if index < all.count, all[index].subject == backendOverride.subject {
+            guard backendOverride.wins(over: all[index]) else { return .known }
+            digests[backendOverride.kind, default: 0] &-= all[index].hash
+            all[index] = backendOverride
+        } else {
+            if let end = purgeTime(of: backendOverride), end <= wall { return .expired }
+            guard hasRoom(for: backendOverride.kind) || evict(backendOverride.kind, wall: wall) else {
+                return .rejected
+            }
+            // The index is computed again, since evicting an override may have moved it.
+            all.insert(backendOverride, at: self.index(of: backendOverride.subject))
+        }
+        digests[backendOverride.kind, default: 0] &+= backendOverride.hash
+        schedule(backendOverride, wall: wall)
+        needsPublish = true
+        if !isRestored { isUnsaved = true }
+        return .stored
+    }
+
+    /// Purges inactive overrides whose retention period has passed.
+    mutating func expire(wall: UInt64) {
+        // The wall clock was set back, so overrides that had expired may be active again.
+        let hasGoneBack = wall < lastExpiryCheck
+        lastExpiryCheck = wall
+        guard hasGoneBack || nextChange.map({ $0 <= wall }) ?? false else { return }
+        nextChange = nil
+        needsPublish = true
+        var rest: [BackendOverride] = []
+        for backendOverride in all {
+            if let end = purgeTime(of: backendOverride), end <= wall {
+                digests[backendOverride.kind, default: 0] &-= backendOverride.hash
+                isUnsaved = true
+            } else {
+                rest.append(backendOverride)
+                schedule(backendOverride, wall: wall)
+            }
+        }
+        all = rest
+    }
+
+    /// Returns the active overrides if they have changed since the last call.
+    mutating func takeActive(wall: UInt64) -> [BackendOverride]? {
+        guard needsPublish else { return nil }
+        needsPublish = false
+        let now = all.filter { !$0.isInactive(wall: wall) }
+        guard now != published else { return nil }
+        published = now
+        return now
+    }
+
+    /// Returns all overrides if there are unsaved changes, and marks them as saved.
+    mutating func takeUnsaved() -> [BackendOverride]? {
+        guard isUnsaved else { return nil }
+        isUnsaved = false
+        return all
+    }
+
+    /// Forces the override files to be rewritten.
+    mutating func markUnsaved() { isUnsaved = true }
+
+    /// When an override is purged: one retention period after it is cleared or expires.
+    private func purgeTime(of backendOverride: BackendOverride) -> UInt64? {
+        if let expiry = backendOverride.expiry { return expiry.saturatingAdd(retention) }
+        return backendOverride.value == nil ? backendOverride.time.milliseconds.saturatingAdd(retention) : nil
+    }
+
+    private mutating func schedule(_ backendOverride: BackendOverride, wall: UInt64) {
+        for moment in [backendOverride.expiry, purgeTime(of: backendOverride)] {
+            guard let moment, moment > wall else { continue }
+            nextChange = Swift.min(nextChange ?? moment, moment)
+        }
+    }
+
+    private func hasRoom(for kind: BackendOverride.Kind) -> Bool {
+        all.count < max || all.count { $0.kind == kind } < max
+    }
+
+    /// Evicts the oldest inactive override of a kind.
+    private mutating func evict(_ kind: BackendOverride.Kind, wall: UInt64) -> Bool {
+        let void = all.indices.filter { all[$0].kind == kind && all[$0].isInactive(wall: wall) }
+        guard let oldest = void.min(by: { all[$0].time < all[$1].time }) else { return false }
+        digests[kind, default: 0] &-= all.remove(at: oldest).hash
+        return true
+    }
+
+    /// The index or insertion point of a subject in ``all``.
+    private func index(of subject: BackendOverride.Subject) -> Int { all.partitionPoint { $0.subject >= subject } }
+}
+
+extension UInt64 {
+    /// Adds `other`, returning `UInt64.max` on overflow.
+    func saturatingAdd(_ other: UInt64) -> UInt64 {
+        let (sum, isOverflow) = addingReportingOverflow(other)
+        return isOverflow ? .max : sum
+    }
+}

@@ -1,0 +1,160 @@
+/// Determines the real client from the forwarding headers of trusted proxies.
+package enum ForwardedClientResolver {
+    /// The maximum number of proxy hops to follow.
+    ///
+    /// Real chains are under a tenth of this.
+    package static let hopsMax = 64
+
+    /// Resolves the client of the last parsed request, which came from a trusted proxy.
+    ///
+    /// `Forwarded` (RFC 7239) is used only if `X-Forwarded-For`, `-Proto` and `-Host` are all absent, because a proxy
+    /// that sets those may pass a spoofed `Forwarded` through.
+    ///
+    /// - Parameters:
+    ///   - parser: The request's parser.
+    ///   - bytes: The request's bytes.
+    ///   - peer: The direct peer, and which of its headers are trusted.
+    ///   - trusted: The trusted proxies.
+    /// - Returns: The client. Values that no trusted proxy reports are taken from `peer`.
+    package static func client(
+        _ parser: HeadParser,
+        in bytes: UnsafeRawBufferPointer,
+        peer: RequestClient,
+        trusted: AddressSet
+    ) -> RequestClient {
+        let element = element(parser, in: bytes, trusted: trusted)
+        var client = peer
+        if let endpoint = endpoint(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
+            client.address = endpoint.address
+            client.port = endpoint.port
+        }
+        if let scheme = parser.firstValue(of: .xForwardedProto, in: bytes).map(firstItem) ?? element?.scheme {
+            client.isSecure = ASCII.equals(scheme, "https") || ASCII.equals(scheme, "wss")
+        }
+        if peer.trustedHeaders.contains(.port),
+            let port = parser.firstValue(of: .xForwardedPort, in: bytes).map(firstItem)
+        {
+            client.requestedPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
+        }
+        if let host = parser.firstValue(of: .xForwardedHost, in: bytes).map(firstItem) ?? element?.host {
+            client.forwardedHostPort = port(of: host) ?? (client.isSecure ? 443 : 80)
+        }
+        return client
+    }
+
+    /// The port in a `host:port` string, if any.
+    private static func port(of host: UnsafeRawBufferPointer) -> UInt16? {
+        guard let base = host.baseAddress else { return nil }
+        let end = HostAndPort.hostEnd(base, from: 0, to: host.count)
+        return end < 0 ? nil : UInt16(String(decoding: host[end...].dropFirst(), as: UTF8.self))
+    }
+
+    /// The host and optional port from `Forwarded`; nil if missing or invalid.
+    package static func host(
+        _ parser: HeadParser,
+        in bytes: UnsafeRawBufferPointer,
+        trusted: AddressSet
+    ) -> UnsafeRawBufferPointer? {
+        guard let host = element(parser, in: bytes, trusted: trusted)?.host, let base = host.baseAddress,
+            HostAndPort.hostEnd(base, from: 0, to: host.count) > 0
+        else { return nil }
+        return host
+    }
+
+    /// The client's address and port; nil if no trusted proxy reports them.
+    ///
+    /// Each proxy appends its peer to `X-Forwarded-For`, so the list is read right to left and the first untrusted
+    /// address is the client. If all are trusted, the leftmost is used. An entry that is not an address (`unknown`, an
+    /// obfuscated name) stops the search at the proxy that added it.
+    private static func endpoint(
+        _ parser: HeadParser,
+        in bytes: UnsafeRawBufferPointer,
+        peer: RequestClient,
+        trusted: AddressSet,
+        element: ForwardedElement?
+    ) -> ProxyProtocolHeader.AddressAndPort? {
+        if peer.trustedHeaders.contains(.realIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
+            let endpoint = ForwardedAddress.endpoint(value)
+        {
+            return endpoint
+        }
+        guard parser.has(.xForwardedFor) else { return element?.endpoint }
+        var walk = ProxyChainWalker(trusted: trusted)
+        for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
+        where parser.header(index).known == .xForwardedFor {
+            if !walk.follow(parser.header(index).value.slice(of: bytes)) { break }
+        }
+        return walk.endpoint
+    }
+
+    /// The `Forwarded` element that describes the client, searched right to left; nil if the header is ignored.
+    private static func element(
+        _ parser: HeadParser,
+        in bytes: UnsafeRawBufferPointer,
+        trusted: AddressSet
+    ) -> ForwardedElement? {
+        let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
+        guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).known) }) else {
+            return nil
+        }
+        var found: ForwardedElement?
+        var walk = ProxyChainWalker(trusted: trusted)
+        for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
+        where parser.header(index).known == .forwarded {
+            for element in ForwardedElement.all(of: parser.header(index).value.slice(of: bytes)).reversed() {
+                let shouldContinue = walk.step(element.endpoint)
+                // A proxy that hides the client address may still report the scheme and host.
+                found = element
+                found?.endpoint = walk.endpoint
+                if !shouldContinue { return found }
+            }
+        }
+        return found
+    }
+
+    private static func firstItem(_ list: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        // Proxies append to such a list, so its first item is the client's.
+        ForwardedAddress.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
+    }
+
+    /// Follows the addresses of proxies back to the client.
+    private struct ProxyChainWalker {
+        let trusted: AddressSet
+        var endpoint: ProxyProtocolHeader.AddressAndPort?
+        var hops = 0
+
+        /// Walks an address list right to left.
+        ///
+        /// Returns false once the client is found.
+        mutating func follow(_ value: UnsafeRawBufferPointer) -> Bool {
+            var end = value.count
+            while true {
+                var start = end
+                while start > 0, value[start - 1] != Octet.comma { start -= 1 }
+                guard step(ForwardedAddress.endpoint(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
+                    return false
+                }
+                if start == 0 { return true }
+                end = start - 1
+            }
+        }
+
+        mutating func step(_ next: ProxyProtocolHeader.AddressAndPort?) -> Bool {
+            hops += 1
+            guard hops <= ForwardedClientResolver.hopsMax, let next else { return false }
+            endpoint = next
+            return trusted.contains(next.address)
+        }
+    }
+}
+
+extension HeadParser {
+    /// Whether the last parsed request has this header.
+    package func has(_ known: KnownHeader) -> Bool { (0..<headerCount).contains { header($0).known == known } }
+
+    /// The first value of this header in the last parsed request, if any.
+    func firstValue(of known: KnownHeader, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        for index in 0..<headerCount where header(index).known == known { return header(index).value.slice(of: bytes) }
+        return nil
+    }
+}

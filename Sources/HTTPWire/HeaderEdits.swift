@@ -1,0 +1,218 @@
+/// A route's header edits, precompiled so that the head is still written in one pass.
+///
+/// Must not include framing or hop-by-hop headers, which are written elsewhere.
+package final class HeaderEdits: Sendable {
+    /// The lowercase names of headers to remove.
+    private let dropped: [[UInt8]]
+    private let lengths: NameLengthFilter
+    /// Whether to remove all headers except framing headers.
+    private let dropsAll: Bool
+    /// The removed names that have a ``KnownHeader``.
+    let droppedKnown: KnownHeaderSet
+    /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
+    package let modifiesHSTS: Bool
+    /// Whether the edits touch Date.
+    package let modifiesDate: Bool
+    /// Serialized header lines to append.
+    let lines: [UInt8]
+
+    /// Creates header edits.
+    ///
+    /// - Parameters:
+    ///   - dropped: Header names to remove, case-insensitive; `*` removes all.
+    ///   - lines: Headers to append. Names and values must not contain CR or LF.
+    package convenience init(dropped: [String], lines: [(name: String, value: String)]) {
+        self.init(dropped: dropped, lines: lines.map { ($0.name, Array($0.value.utf8)) }, after: nil)
+    }
+
+    /// Creates edits whose appended lines follow those of `first`.
+    private init(dropped: [String], lines: [(name: String, value: [UInt8])], after first: HeaderEdits?) {
+        self.dropped = dropped.map { Array($0.lowercased().utf8) }
+        var known = KnownHeaderSet()
+        for name in self.dropped where !name.isEmpty {
+            let header = name.withUnsafeBytes { bytes in
+                bytes.baseAddress.map { KnownHeader.named($0, at: 0, length: bytes.count, end: bytes.count) } ?? .other
+            }
+            if header != .other { known.insert(header) }
+        }
+        self.lengths = NameLengthFilter(self.dropped)
+        self.dropsAll = self.dropped.contains([UInt8(ascii: "*")])
+        // Cookie is rewritten separately when the proxy uses a cookie of its own.
+        if self.dropsAll { known.insert(.cookie) }
+        self.droppedKnown = known
+        let names = dropped + lines.map(\.name)
+        self.modifiesHSTS =
+            first?.modifiesHSTS == true || names.contains { $0.lowercased() == "strict-transport-security" }
+        self.modifiesDate = first?.modifiesDate == true || names.contains { $0.lowercased() == "date" }
+        self.lines = (first?.lines ?? []) + lines.flatMap { Array("\($0.name): ".utf8) + $0.value + Array("\r\n".utf8) }
+    }
+
+    /// Copies `changes`, replacing its appended lines.
+    package init(_ changes: HeaderEdits, lines: [UInt8]) {
+        self.dropped = changes.dropped
+        self.lengths = changes.lengths
+        self.dropsAll = changes.dropsAll
+        self.droppedKnown = changes.droppedKnown
+        self.modifiesHSTS = changes.modifiesHSTS
+        self.modifiesDate = changes.modifiesDate
+        self.lines = lines
+    }
+
+    /// Concatenates two sets of edits.
+    fileprivate init(_ first: HeaderEdits, _ second: HeaderEdits) {
+        self.dropped = first.dropped + second.dropped
+        self.lengths = NameLengthFilter(self.dropped)
+        self.dropsAll = first.dropsAll || second.dropsAll
+        self.droppedKnown = first.droppedKnown.union(second.droppedKnown)
+        self.modifiesHSTS = first.modifiesHSTS || second.modifiesHSTS
+        self.modifiesDate = first.modifiesDate || second.modifiesDate
+        self.lines = first.lines + second.lines
+    }
+
+    /// Extends existing edits.
+    ///
+    /// - Parameters:
+    ///   - changes: The existing edits, if any.
+    ///   - dropped: More header names to remove, case-insensitive.
+    ///   - lines: Headers to append. Names and values must not contain CR or LF.
+    package convenience init(
+        _ changes: HeaderEdits?,
+        dropping dropped: [String],
+        adding lines: [(name: String, value: [UInt8])]
+    ) {
+        let before = (changes?.dropped ?? []).map { String(decoding: $0, as: UTF8.self) }
+        self.init(dropped: before + dropped, lines: lines, after: changes)
+    }
+
+    /// Whether a header is removed.
+    func drops(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
+        let name = header.name
+        if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.known) }
+        guard self.lengths.mayContain(name.count) else { return false }
+        let text = UnsafeRawBufferPointer(start: base + name.offset, count: name.count)
+        for wanted in self.dropped where wanted.count == text.count {
+            if wanted.withUnsafeBytes({ ASCII.equals(text, lowercase: $0) }) { return true }
+        }
+        return false
+    }
+
+    /// Whether the edits both remove and add the named header (case-insensitive).
+    func replaces(_ name: String) -> Bool {
+        let name = Array(name.lowercased().utf8)
+        guard self.dropped.contains(name) else { return false }
+        return self.lines.split(separator: Octet.lineFeed).contains { line in
+            line.prefix { $0 != Octet.colon }.elementsEqual(name) { ASCII.lowered($0) == $1 }
+        }
+    }
+}
+
+/// Replaces a request's whole path, or the prefix that the route matched.
+package struct PathRewrite: Sendable {
+    private let replacement: [UInt8]
+    /// The number of bytes of the normalized path to replace; nil for the whole path.
+    private let matched: Int?
+
+    /// Replaces the whole path with `path`, which begins with `/`.
+    package init(whole path: String) {
+        self.replacement = Array(path.utf8)
+        self.matched = nil
+    }
+
+    /// Replaces one prefix with another.
+    ///
+    /// Both begin with `/` and, except for `/` itself, have no trailing slash.
+    package init(prefix: String, replacing matched: String) {
+        self.replacement = prefix == "/" ? [] : Array(prefix.utf8)
+        self.matched = RequestPath.normalizedPrefix(matched).count
+    }
+
+    /// The new prefix without a trailing slash; nil if the whole path is replaced.
+    var prefix: [UInt8]? { self.matched == nil ? nil : self.replacement }
+
+    /// The maximum number of bytes added to a path.
+    var growthMax: Int { self.replacement.count + 1 }
+
+    /// Calls `write` with each slice of the new path, in order.
+    ///
+    /// An empty `path` is treated as `/`.
+    package func forEachSlice(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
+        self.replacement.withUnsafeBytes { if !$0.isEmpty { write($0) } }
+        guard let matched = self.matched else { return }
+        // The raw prefix may contain percent-encoding or repeated slashes.
+        var reader = RequestPath(path)
+        for _ in 0..<matched { _ = reader.next() }
+        var rest = UnsafeRawBufferPointer(rebasing: path[reader.position...])
+        // Some parsers treat a backslash as a slash, and read a leading `//` as the start of a host.
+        let isBackslashed = rest.first == Octet.backslash
+        if self.replacement.isEmpty || isBackslashed {
+            rest = UnsafeRawBufferPointer(rebasing: rest.drop(while: RequestPath.isSlash))
+        }
+        let needsSlash = self.replacement.isEmpty || isBackslashed || path.isEmpty
+        if needsSlash {
+            write(UnsafeRawBufferPointer("/"))
+        }
+        if !rest.isEmpty { write(rest) }
+    }
+}
+
+/// The changes that a route makes to a request before forwarding it.
+package final class RequestChanges: Sendable {
+    /// The header edits, if any.
+    let headers: HeaderEdits?
+    /// The new Host value; empty keeps the client's.
+    let host: [UInt8]
+    /// The path rewrite, if any.
+    let path: PathRewrite?
+    /// The stripped path prefix, for X-Forwarded-Prefix; may be empty.
+    let prefix: [UInt8]
+    /// The new query.
+    ///
+    /// Empty removes the query and nil keeps the client's.
+    let query: [UInt8]?
+
+    /// Creates request changes.
+    ///
+    /// `host` must be a valid Host value.
+    package init(
+        headers: HeaderEdits?,
+        host: String?,
+        path: PathRewrite?,
+        prefix: String = "",
+        query: [UInt8]? = nil
+    ) {
+        self.headers = headers
+        self.host = host.map { Array($0.utf8) } ?? []
+        self.path = path
+        self.prefix = Array(prefix.utf8)
+        self.query = query
+    }
+
+    /// Appends header edits to existing changes.
+    package init(_ changes: RequestChanges?, followedBy headers: HeaderEdits) {
+        self.headers = changes?.headers.map { HeaderEdits($0, headers) } ?? headers
+        self.host = changes?.host ?? []
+        self.path = changes?.path
+        self.prefix = changes?.prefix ?? []
+        self.query = changes?.query
+    }
+
+    /// Whether the named header (case-insensitive) is replaced.
+    package func replaces(_ name: String) -> Bool { self.headers?.replaces(name) == true }
+
+    /// Applies the path rewrite to get a static file path.
+    ///
+    /// The result is empty if the root directory was requested without a trailing slash.
+    package func filePath(for path: UnsafeRawBufferPointer) -> [UInt8] {
+        guard let rewrite = self.path else { return Array(path) }
+        var changed: [UInt8] = []
+        rewrite.forEachSlice(of: path) { changed += $0 }
+        let isWhole = rewrite.prefix?.isEmpty == true && changed.count == 1
+        return isWhole && path.last.map(RequestPath.isSlash) == false ? [] : changed
+    }
+
+    /// The maximum number of bytes added to a head.
+    var growthMax: Int {
+        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.growthMax ?? 0) + self.prefix.count
+            + (self.query?.count ?? 0) + 16
+    }
+}

@@ -1,0 +1,188 @@
+/// Decides which responses to compress and adjusts their headers.
+package struct CompressionRules: Sendable {
+    /// How to handle a response.
+    package enum Action {
+        case passThrough
+        /// Replace the head and leave the body unchanged.
+        case replaceHead([UInt8])
+        /// Replace the head, compress the body and send it chunked.
+        case encode([UInt8])
+    }
+
+    /// The enabled codings, in order of preference.
+    package let codings: [ContentCoding]
+    /// Lowercase media type patterns, split at the `*`.
+    ///
+    /// `end` is nil if there is no wildcard.
+    private let types: [(start: [UInt8], end: [UInt8]?)]
+    private let sizeMin: UInt64
+
+    /// Creates compression rules.
+    ///
+    /// - Parameters:
+    ///   - codings: The enabled codings, in order of preference.
+    ///   - types: Media types, each with at most one `*` wildcard.
+    ///   - sizeMin: The minimum body size to compress, in bytes.
+    package init(codings: [ContentCoding], types: [String], sizeMin: Int) {
+        self.codings = codings
+        self.types = types.map { type in
+            let parts = type.lowercased().split(separator: "*", maxSplits: 1, omittingEmptySubsequences: false)
+            return (Array(parts[0].utf8), parts.count > 1 ? Array(parts[1].utf8) : nil)
+        }
+        self.sizeMin = UInt64(max(0, sizeMin))
+    }
+
+    /// Decides whether to compress a response.
+    ///
+    /// - Parameters:
+    ///   - head: The response head as it would be sent uncompressed.
+    ///   - coding: The negotiated coding; nil disables compression.
+    ///   - hasBody: False for a response to HEAD, which gets the same headers.
+    ///   - cachedETags: The request's If-None-Match value.
+    /// - Returns: The action to take, with the new head.
+    package func action(
+        on head: UnsafeRawBufferPointer,
+        coding: ContentCoding?,
+        hasBody: Bool,
+        cachedETags: @autoclosure () -> [UInt8]
+    ) -> Action {
+        // The status follows `HTTP/1.1 `.
+        let status = head.dropFirst(9).prefix(3)
+        if status.elementsEqual("304".utf8) { return self.notModifiedAction(head, cachedETags: cachedETags()) }
+        // Byte ranges refer to the uncompressed representation.
+        guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .passThrough }
+        let headers = CompressionHeaders(head)
+        guard !headers.forbidsTransform, headers.length.map({ $0 >= self.sizeMin }) ?? true,
+            let type = headers.type, self.isCompressible(type)
+        else { return .passThrough }
+        if let coding { return .encode(headers.head(in: coding, of: head, hasBody: hasBody)) }
+        // Other clients get this response compressed, so caches need Vary.
+        return headers.varies ? .passThrough : .replaceHead(headers.addingVary(head))
+    }
+
+    /// Whether a media type is configured for compression, ignoring its parameters.
+    func isCompressible(_ value: UnsafeRawBufferPointer) -> Bool {
+        let type = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
+        func has(_ text: [UInt8], at offset: Int) -> Bool {
+            let part = UnsafeRawBufferPointer(rebasing: type[offset..<(offset + text.count)])
+            return text.withUnsafeBytes { ASCII.equals(part, lowercase: $0) }
+        }
+        return self.types.contains { start, end in
+            guard let end else { return type.count == start.count && has(start, at: 0) }
+            return type.count >= start.count + end.count && has(start, at: 0) && has(end, at: type.count - end.count)
+        }
+    }
+
+    /// Handles a 304 response.
+    ///
+    /// Its ETag must match the client's cached copy, which has a different ETag if it was compressed.
+    private func notModifiedAction(_ head: UnsafeRawBufferPointer, cachedETags: [UInt8]) -> Action {
+        guard let line = HeaderLines(head).first(where: { $0.isNamed("etag") }), line.value.first == Octet.quote,
+            let tag = CompressedETag.cachedVariant(line.value, among: cachedETags)
+        else { return .passThrough }
+        return .replaceHead(
+            head[..<line.range.lowerBound] + Array("ETag: ".utf8) + tag + head[(line.range.upperBound - 2)...]
+        )
+    }
+}
+
+/// The response headers that compression reads or changes.
+private struct CompressionHeaders {
+    var type: UnsafeRawBufferPointer?
+    /// The Content-Length, if present.
+    var length: UInt64?
+    /// Whether the body must not change: it is already encoded, marked no-transform, or a header depends on its bytes.
+    var forbidsTransform = false
+    /// Whether Vary already covers Accept-Encoding.
+    var varies = false
+    private var isChunked = false
+    /// Header lines that compression removes or rewrites.
+    private var dropped: [Range<Int>] = []
+    private var tag: UnsafeRawBufferPointer?
+
+    init(_ head: UnsafeRawBufferPointer) {
+        for line in HeaderLines(head) {
+            // Dispatch on the first letter to skip most headers quickly.
+            switch line.name.first.map(ASCII.lowered) {
+            case UInt8(ascii: "c"): self.recordContentHeader(line)
+            case UInt8(ascii: "a") where line.isNamed("accept-ranges"): self.dropped.append(line.range)
+            case UInt8(ascii: "e") where line.isNamed("etag"):
+                self.tag = line.value
+                self.dropped.append(line.range)
+            case UInt8(ascii: "v") where line.isNamed("vary"):
+                self.varies = self.varies || Self.list(line.value, has: ["accept-encoding", "*"])
+            case UInt8(ascii: "t") where line.isNamed("transfer-encoding"): self.isChunked = true
+            // Trailers would be lost with the body's framing; digests are those of the uncompressed bytes.
+            case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
+                UInt8(ascii: "r") where line.isNamed("repr-digest"):
+                self.forbidsTransform = true
+            default: break
+            }
+        }
+    }
+
+    private mutating func recordContentHeader(_ line: HeaderLines.Line) {
+        if line.isNamed("content-type") {
+            self.type = line.value
+        } else if line.isNamed("content-length") {
+            self.length = line.value.reduce(0) { $0 &* 10 &+ UInt64($1 &- Octet.zero) }
+            self.dropped.append(line.range)
+        } else if line.isNamed("content-encoding") {
+            if !ASCII.equals(line.value, "identity") {
+                self.forbidsTransform = true
+            } else {
+                self.dropped.append(line.range)
+            }
+        } else if line.isNamed("cache-control") {
+            if Self.list(line.value, has: ["no-transform"]) { self.forbidsTransform = true }
+        } else if line.isNamed("content-md5") || line.isNamed("content-digest") || line.isNamed("content-range") {
+            self.forbidsTransform = true
+        }
+    }
+
+    private static func list(_ value: UnsafeRawBufferPointer, has names: [StaticString]) -> Bool {
+        QualityValueList(value).contains { member in names.contains { ASCII.equals(member.name, $0) } }
+    }
+
+    /// Returns the head of the compressed response.
+    func head(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
+        var output: [UInt8] = []
+        output.reserveCapacity(head.count + Self.headGrowthMax)
+        var copied = 0
+        for range in self.dropped {
+            output += UnsafeRawBufferPointer(rebasing: head[copied..<range.lowerBound])
+            copied = range.upperBound
+        }
+        if let tag = self.tag {
+            // A weak ETag is valid for both representations.
+            output += UnsafeRawBufferPointer("ETag: ")
+            if tag.first == Octet.quote { output += CompressedETag.make(of: tag, in: coding) } else { output += tag }
+            output += UnsafeRawBufferPointer("\r\n")
+        }
+        output += UnsafeRawBufferPointer(rebasing: head[copied..<(head.count - 2)])
+        output += UnsafeRawBufferPointer("Content-Encoding: ")
+        output += UnsafeRawBufferPointer(coding.name)
+        output += UnsafeRawBufferPointer("\r\n")
+        if hasBody, !self.isChunked { output += UnsafeRawBufferPointer("Transfer-Encoding: chunked\r\n") }
+        self.end(&output)
+        return output
+    }
+
+    /// Returns the head with `Vary: Accept-Encoding` added.
+    func addingVary(_ head: UnsafeRawBufferPointer) -> [UInt8] {
+        var output: [UInt8] = []
+        output.reserveCapacity(head.count + Self.headGrowthMax)
+        output += UnsafeRawBufferPointer(rebasing: head[..<(head.count - 2)])
+        self.end(&output)
+        return output
+    }
+
+    /// Appends Vary if needed, then the final empty line.
+    private func end(_ output: inout [UInt8]) {
+        if !self.varies { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
+        output += UnsafeRawBufferPointer("\r\n")
+    }
+
+    /// The maximum number of bytes added to a head.
+    private static let headGrowthMax = 100
+}

@@ -1,0 +1,88 @@
+/// Decides which trailers may be forwarded (RFC 9110, section 6.5.1).
+enum TrailerFilter {
+    /// Whether a trailer with this name is forwarded.
+    ///
+    /// Framing, routing, control, conditional, authentication, content and hop-by-hop headers are dropped, because they
+    /// could mislead a receiver that merges trailers into the headers.
+    static func mayBeForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
+        !isFraming(name) && !isControl(name) && !isCondition(name) && !isAuthentication(name) && !isForwarding(name)
+    }
+
+    /// Whether the name is a hop-by-hop header, which no HTTP version allows as a trailer.
+    static func isHopByHop(_ name: UnsafeRawBufferPointer) -> Bool {
+        switch KnownHeader(name) {
+        case .connection, .keepAlive, .proxyConnection, .te, .transferEncoding, .upgrade: true
+        default: false
+        }
+    }
+
+    private static func isFraming(_ name: UnsafeRawBufferPointer) -> Bool {
+        switch name.count {
+        case 2: ASCII.equals(name, "te")
+        case 4: ASCII.equals(name, "host")
+        case 7: ASCII.equals(name, "upgrade") || ASCII.equals(name, "trailer")
+        case 10: ASCII.equals(name, "connection") || ASCII.equals(name, "keep-alive")
+        case 12: ASCII.equals(name, "content-type")
+        case 13: ASCII.equals(name, "content-range")
+        case 14: ASCII.equals(name, "content-length")
+        case 16: ASCII.equals(name, "content-encoding") || ASCII.equals(name, "proxy-connection")
+        case 17: ASCII.equals(name, "transfer-encoding")
+        default: false
+        }
+    }
+
+    private static func isControl(_ name: UnsafeRawBufferPointer) -> Bool {
+        switch name.count {
+        case 3: ASCII.equals(name, "age")
+        case 4: ASCII.equals(name, "date") || ASCII.equals(name, "vary")
+        case 6: ASCII.equals(name, "expect") || ASCII.equals(name, "pragma")
+        case 7: ASCII.equals(name, "expires") || ASCII.equals(name, "warning")
+        case 8: ASCII.equals(name, "location")
+        case 11: ASCII.equals(name, "retry-after")
+        case 12: ASCII.equals(name, "max-forwards")
+        case 13: ASCII.equals(name, "cache-control")
+        default: false
+        }
+    }
+
+    private static func isCondition(_ name: UnsafeRawBufferPointer) -> Bool {
+        switch name.count {
+        case 5: ASCII.equals(name, "range")
+        case 8: ASCII.equals(name, "if-match") || ASCII.equals(name, "if-range")
+        case 13: ASCII.equals(name, "if-none-match")
+        case 17: ASCII.equals(name, "if-modified-since")
+        case 19: ASCII.equals(name, "if-unmodified-since")
+        default: false
+        }
+    }
+
+    private static func isAuthentication(_ name: UnsafeRawBufferPointer) -> Bool {
+        switch name.count {
+        case 6: ASCII.equals(name, "cookie")
+        case 10: ASCII.equals(name, "set-cookie")
+        case 13: ASCII.equals(name, "authorization")
+        case 16: ASCII.equals(name, "www-authenticate")
+        case 18: ASCII.equals(name, "proxy-authenticate")
+        case 19: ASCII.equals(name, "proxy-authorization")
+        default: false
+        }
+    }
+
+    private static func isForwarding(_ name: UnsafeRawBufferPointer) -> Bool {
+        switch name.count {
+        case 3: ASCII.equals(name, "via")
+        case 9: ASCII.equals(name, "forwarded") || ASCII.equals(name, "x-real-ip")
+        case 12: ASCII.equals(name, "proxy-status")
+        case 25: ASCII.equals(name, "strict-transport-security") || isXForwarded(name)
+        default: isXForwarded(name)
+        }
+    }
+
+    /// Whether a name begins with `X-Forwarded-`, compared as ``HeaderNameSet`` does.
+    private static func isXForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
+        let text: StaticString = "x-forwarded-"
+        let prefix = UnsafeRawBufferPointer(text)
+        guard name.count > prefix.count else { return false }
+        return zip(name, prefix).allSatisfy { HeaderNameSet.folded($0) == $1 }
+    }
+}

@@ -1,0 +1,113 @@
+/// Derives the state, the need for local checks and the slow start origin from the health reports.
+extension ClusterHealthState {
+    /// Re-evaluates all derived state.
+    mutating func evaluate(now: Duration) -> Change {
+        let before = records.count
+        records.removeAll { now - $0.checkedAt >= timing.freshFor }
+        // A member whose contradicted health report has expired can be a checker again.
+        if records.count < before { chooseCheckers() }
+        let reports = self.peerReports
+        let verdict = updateState(Self.votes(reports), now: now)
+        if state == .up { updateUpSince(reports) } else { upSince = nil }
+        return Change(verdict: verdict, checks: updateLocalChecks(now: now))
+    }
+
+    private mutating func updateState(_ votes: [Record], now: Duration) -> CheckHistory.Transition {
+        let next = HealthRule.state(
+            before: state,
+            own: finding,
+            hasServed: servedAt.map { now - $0 < timing.successGracePeriod } ?? false,
+            others: votes.lazy.map(\.finding),
+            checkerCount: votes.count + (checkers.contains(nodeName) ? 1 : 0)
+        )
+        guard next != state else { return .unchanged }
+        state = next
+        cameUpAt = next == .up ? now : nil
+        return next == .up ? .becameUp : .becameDown
+    }
+
+    // MARK: Local checks
+
+    /// Decides whether this node has to check the backend itself.
+    mutating func updateLocalChecks(now: Duration) -> CheckAction {
+        let reports = self.peerReports
+        silentSince = reports.contains(where: mayRelyOn) ? nil : silentSince ?? now
+        let relevant = state == .down ? reports : Self.votes(reports)
+        let isInDoubt = isFailing || HealthRule.needsImmediateCheck(state, others: relevant.lazy.map(\.finding))
+        defer { wasInDoubt = isInDoubt }
+        let wasChecking = isChecking
+        isChecking = isInDoubt || isDue(now: now)
+        // If this node's latest check has already found the same as the others, another one is not urgent.
+        let isConfirmed = finding.map { $0.hasSucceeded != (state == .up) } ?? false
+        if isInDoubt, !wasInDoubt, !isConfirmed { return .now }
+        guard isChecking != wasChecking else { return isDownOnlyByPeers ? .soon : .unchanged }
+        if !isChecking { records.removeAll { $0.member == nodeName } }
+        return isChecking ? .begin : .end
+    }
+
+    /// Whether this node can rely on a member's checks: the member is a checker or ranks ahead of this node.
+    ///
+    /// If no checker has a report, the highest-ranked member with one keeps checking. Otherwise all members would rely
+    /// on each other and none would check.
+    private func mayRelyOn(_ record: Record) -> Bool {
+        if record.isChecker { return true }
+        func rank(_ member: String) -> Int { candidates.firstIndex(of: member) ?? candidates.count }
+        return (rank(record.member), record.member) < (rank(nodeName), nodeName)
+    }
+
+    /// Whether this node has to check the backend even if the others' findings give no reason for it.
+    private func isDue(now: Duration) -> Bool {
+        // Members of other releases rely on the first candidates, even if this node knows that some of them have faults.
+        if checkers.contains(nodeName) || candidates.prefix(CheckerAssignment.checkerCount).contains(nodeName) {
+            return true
+        }
+        guard let lastCheckAt else { return true }
+        if state == .down, isPoolDown || pendingChecks > 0 || now - lastCheckAt >= timing.downRecheckInterval {
+            return true
+        }
+        if let finding, !finding.isSettled || finding.isUp != (state == .up) { return true }
+        return silentSince.map { isChecking || now - $0 >= timing.reportTimeout } ?? false
+    }
+
+    // MARK: Slow start origin
+
+    private mutating func updateUpSince(_ reports: [Record]) {
+        adoptUpSince(reports)
+        let own = records.filter { $0.member == self.nodeName }
+        let votes = Self.votes(reports + own).filter { !isLateRecovery($0) }
+        if votes.contains(where: \.finding.isUp) {
+            upSince = Self.start(votes)
+        } else if let own = own.first {
+            upSince = own.upSince
+        }
+    }
+
+    /// Whether a member saw the backend come up long after this node did, meaning that only that member had lost
+    /// connectivity.
+    private func isLateRecovery(_ record: Record) -> Bool {
+        guard let start = record.upSince, let cameUpAt else { return false }
+        return start > cameUpAt + timing.freshFor
+    }
+
+    /// Adopts the peers' `upSince` if this node found the backend up before their reports arrived.
+    ///
+    /// Otherwise nodes that join or restart during a slow start would become the majority and treat the backend as
+    /// warm. If peers saw it come up after this node found it up, the local report counts as a separate vote.
+    private mutating func adoptUpSince(_ reports: [Record]) {
+        guard let index = index(of: nodeName), records[index].finding.isUp, records[index].upSince == nil,
+            let found = records[index].foundUpAt, let start = Self.start(Self.votes(reports)), start <= found
+        else { return }
+        records[index].upSince = start
+    }
+
+    /// The time from which a majority of the votes considered the backend up.
+    ///
+    /// Members that did not see it come up sort first, so the result is nil if they are the majority.
+    private static func start(_ votes: [Record]) -> Duration? {
+        let up = votes.filter(\.finding.isUp)
+        let starts = up.compactMap(\.upSince).sorted()
+        // Without a majority for up, use the latest start among the up votes.
+        let position = min(votes.count / 2, up.count - 1) - (up.count - starts.count)
+        return starts.indices.contains(position) ? starts[position] : nil
+    }
+}

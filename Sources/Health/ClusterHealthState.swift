@@ -1,0 +1,204 @@
+/// Combines local checks and peers' health reports to decide whether a backend is up and whether this node must check
+/// it.
+///
+/// A few members check each backend (``CheckerAssignment``) and gossip their results. ``HealthRule`` determines the
+/// state. This type stores the reports and requests local checks:
+///
+/// - *Regularly* if this node is a checker, no reports arrive, or no backend in the pool is up.
+/// - *Immediately* if peers' reports or failing requests contradict the state.
+/// - *At a short interval* if the backend is down by the peers' thresholds but not by the local one.
+/// - *Twice more* if the whole pool was down and another backend has recovered.
+/// - *Once* at startup, and occasionally while the backend is down, since all checkers may be wrong in the same way.
+///
+/// A report that a settled local result contradicts is refuted. The next candidate replaces that member as a checker
+/// until its report changes. All `now` arguments are monotonic times with a common origin.
+package struct ClusterHealthState: Sendable, Equatable {
+    /// The timeouts and validity periods for health reports.
+    package struct Timing: Sendable, Equatable {
+        /// The maximum age of a report's last check.
+        ///
+        /// It is twice the longest gap between results (jittered interval plus timeout), so that one may be missed. One
+        /// second is added for gossip, since unchanged reports are sent every second.
+        package var freshFor: Duration
+        /// How long without a fresh peer report before this node checks the backend itself.
+        ///
+        /// New checkers start within ``CheckSchedule/firstDelayMax`` and finish within a timeout, plus one second for
+        /// gossip. So if all checkers die together, their successors start before the rest of the cluster does.
+        package var reportTimeout: Duration
+        /// How long this node relies on others' health reports that a backend is down, before it checks that itself.
+        ///
+        /// Ten intervals: thirty nodes that check so rarely cause as many checks as the three checkers.
+        package var downRecheckInterval: Duration
+        /// How long after a successful request the others' health reports cannot take the backend out of use.
+        ///
+        /// Half an interval, and at most a second. This does not delay taking out a backend that dies: its checkers need longer
+        /// from the first failed check to the one that reaches their threshold. With a threshold of 1, this node's own first
+        /// failed check is enough.
+        package var successGracePeriod: Duration
+
+        /// Derives the timing from a health check's unjittered interval and timeout.
+        package init(interval: Duration, timeout: Duration) {
+            let travel = Duration.seconds(1)
+            let longest: Duration = interval + interval * CheckSchedule.jitter + timeout
+            freshFor = longest * 2 + travel
+            reportTimeout = CheckSchedule.firstDelayMax + timeout + travel
+            downRecheckInterval = interval * 10
+            successGracePeriod = min(interval / 2, travel)
+        }
+    }
+
+    /// One member's health report on the backend, with ages instead of times, so that no common clock is needed.
+    package struct Observation: Sendable, Equatable {
+        /// Whether the backend is up by the member's thresholds.
+        package var isUp: Bool
+        /// Results in a row that agree with ``isUp``; 0 when the latest does not.
+        package var streak: Int
+        /// The time since the member's last check.
+        package var age: Duration
+        /// The time since the backend came up.
+        ///
+        /// Nil if it is down or no member saw it come up.
+        package var upFor: Duration?
+
+        package init(isUp: Bool, streak: Int, age: Duration, upFor: Duration? = nil) {
+            self.isUp = isUp
+            self.streak = streak
+            self.age = age
+            self.upFor = upFor
+        }
+    }
+
+    package struct Change: Sendable, Equatable {
+        package var verdict: CheckHistory.Transition
+        /// The required change to local checking.
+        package var checks: CheckAction
+
+        package init(verdict: CheckHistory.Transition = .unchanged, checks: CheckAction = .unchanged) {
+            self.verdict = verdict
+            self.checks = checks
+        }
+
+        package static let none = Change()
+    }
+
+    /// An instruction for this node's health checker.
+    package enum CheckAction: Sendable, Equatable {
+        case unchanged
+        /// Begin to check, with a ``CheckHistory`` that begins with ``ClusterHealthState/state``.
+        case begin
+        /// Check at once, and begin regular checks if there were none.
+        case now
+        /// Check again within ``CheckSchedule/fastDelay(threshold:using:)``.
+        ///
+        /// Returned repeatedly while the condition lasts.
+        case soon
+        /// Stop checking, since others do it.
+        case end
+    }
+
+    /// The maximum number of stored reports, several times the number of checkers.
+    package static let observersMax = 16
+
+    /// The state that balancing uses.
+    package internal(set) var state = CheckHistory.State.unchecked
+    /// When a majority of the checkers first considered the backend up.
+    ///
+    /// Nil if it is not up or no member saw it come up.
+    ///
+    /// All nodes agree on it to within the gossip delay. A new checker adopts it from the reports it receives.
+    package internal(set) var upSince: Duration?
+    /// Whether this node has reached the backend itself, by a check or before this health check was configured.
+    ///
+    /// Until then the backend may be up by the others' health reports, although this node cannot reach it, for example because of a
+    /// firewall.
+    package internal(set) var isReached: Bool
+    /// Whether this node checks the backend.
+    package internal(set) var isChecking = false
+    /// Whether no backend of the pool is up.
+    package internal(set) var isPoolDown = false
+    /// The report timing, which a reload may change.
+    package var timing: Timing
+    let nodeName: String
+    let isAdded: Bool
+    /// The fresh reports in order of first arrival.
+    ///
+    /// There are so few that a linear search beats hashing.
+    var records: [Record] = []
+    /// The members that may check the backend, in order.
+    var candidates: [String] = []
+    /// Members that appear to be faulty and so cannot be checkers.
+    var faulty: Set<String> = []
+    /// The members that this node relies on: the first candidates that are neither faulty nor refuted.
+    var checkers: [String] = []
+    /// When a request of this node to the backend was last known to have succeeded; nil before the first.
+    package internal(set) var servedAt: Duration?
+    /// When this node's latest own check ended; nil before the first.
+    var lastCheckAt: Duration?
+    /// When the state last became up.
+    var cameUpAt: Duration?
+    /// Checks still to be made because another backend of the pool has come back.
+    var pendingChecks = 0
+    /// Whether requests have failed and no check has ended since.
+    var isFailing = false
+    /// Whether the last evaluation found a reason for an immediate check.
+    var wasInDoubt = false
+    /// When this node ran out of fresh, valid peer reports, or nil while it has one.
+    var silentSince: Duration?
+
+    /// Creates the state for a backend without any reports.
+    ///
+    /// `state` is up for a backend that was in use before this check was configured. `isAdded` is true if the backend
+    /// joins a running pool, as on reload, and so comes up with its first result. At node startup it may have been up
+    /// for long.
+    package init(
+        nodeName: String,
+        timing: Timing,
+        state: CheckHistory.State = .unchecked,
+        isAdded: Bool = false,
+        now: Duration
+    ) {
+        self.state = state
+        self.nodeName = nodeName
+        self.timing = timing
+        self.isAdded = isAdded
+        isReached = state == .up
+        cameUpAt = state == .up ? now : nil
+        silentSince = now
+    }
+
+    /// When ``tick(now:)`` is next due, if ever.
+    package var nextEvent: Duration? {
+        let stale = records.lazy.map { $0.checkedAt + timing.freshFor }.min()
+        // The event is only needed until this node has begun to check.
+        let silence = isChecking ? nil : silentSince.map { $0 + timing.reportTimeout }
+        let look = isChecking || state != .down ? nil : lastCheckAt.map { $0 + timing.downRecheckInterval }
+        return .earlier(stale, .earlier(silence, look))
+    }
+
+    /// Whether the backend is down by the peers' thresholds but not yet by the local one, so it can serve as a last
+    /// resort.
+    package var isDownOnlyByPeers: Bool { state == .down && finding?.isUp == true }
+
+    /// This node's report for its peers, with current ages, if it has one.
+    package func localObservation(now: Duration) -> Observation? {
+        index(of: nodeName).map { index in
+            let record = records[index]
+            return Observation(
+                isUp: record.finding.isUp,
+                streak: record.streak,
+                age: max(.zero, now - record.checkedAt),
+                upFor: record.upSince.map { max(.zero, now - $0) }
+            )
+        }
+    }
+}
+
+extension Duration? {
+    /// The earlier of two optional times.
+    ///
+    /// It does not allocate, since it runs for each backend of large pools.
+    package static func earlier(_ first: Duration?, _ second: Duration?) -> Duration? {
+        guard let first, let second else { return first ?? second }
+        return Swift.min(first, second)
+    }
+}

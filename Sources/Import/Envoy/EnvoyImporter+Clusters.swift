@@ -1,0 +1,186 @@
+import ApusConfiguration
+
+// Imports Envoy clusters as pools.
+
+extension EnvoyImporter {
+    /// Reads a cluster, which may be incomplete.
+    func readCluster(_ cluster: YAMLDocument) {
+        let index = site.pool(named: NameSanitizer.name(cluster["name"]?.text ?? "web"))
+        var pool = site.pools[index]
+        pool.comments = reportDirectives(cluster, "cluster")
+        let algorithms = [
+            "LEAST_REQUEST": "least_connections", "RANDOM": "random", "RING_HASH": "consistent_hash",
+            "MAGLEV": "maglev",
+        ]
+        pool.settings["algorithm"] = cluster["lb_policy"]?.text.flatMap { algorithms[$0.uppercased()] }.map {
+            .text($0)
+        }
+        if usesHTTP2(cluster) { pool.settings["protocol"] = "h2" }
+        let backends = backends(cluster)
+        if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
+        let checks = cluster["health_checks"]?.elements ?? []
+        pool.settings["health_check"] = checks.first.map { healthCheck($0, of: cluster) }
+        if checks.count > 1 {
+            pool.comments.append(
+                remarks.add(
+                    .changed,
+                    "health_checks",
+                    at: position(checks[1].line),
+                    "a pool has one health_check; only the first is imported"
+                )
+            )
+        }
+        if let ejection = cluster["outlier_detection"] {
+            pool.settings["passive_health"] = Self.passiveHealth(ejection)
+        }
+        // 5 s is Envoy's default.
+        let connect = cluster["connect_timeout"]?.duration
+        if let connect { pool.settings["timeouts.connect"] = connect }
+        let protocols = [cluster] + (cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? [])
+        pool.settings["timeouts.keepalive"] =
+            protocols.lazy.compactMap {
+                $0["common_http_protocol_options", "idle_timeout"]?.duration
+            }.first
+        for limit in cluster["circuit_breakers", "thresholds"]?.elements.prefix(1) ?? [] {
+            pool.settings["max_connections"] = limit["max_requests"]?.text.map { .text($0) }
+            pool.settings["queue.limit"] = limit["max_pending_requests"]?.text.map { .text($0) }
+        }
+        // Envoy's threshold is the percentage of healthy hosts, 50 by default.
+        let healthy = cluster["common_lb_config", "healthy_panic_threshold", "value"]?.text.flatMap(Double.init)
+        if let healthy {
+            pool.settings["panic_threshold"] = healthy == 0 ? "off" : .text("\(100 - min(max(Int(healthy), 1), 99))")
+        } else if pool.settings["health_check"] != nil {
+            site.addDefaults(["panic_threshold": "50"], to: &pool.settings)
+        }
+        if let window = cluster["slow_start_config", "slow_start_window"]?.duration,
+            pool.settings["health_check"] != nil
+        {
+            pool.settings["slow_start.window"] = window
+        }
+        readTLS(cluster, &pool)
+        readResolver(of: cluster)
+        site.addDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
+        site.pools[index] = pool
+    }
+
+    /// Imports the DNS servers and refresh interval.
+    ///
+    /// A node has one resolver for all pools.
+    func readResolver(of level: YAMLDocument) {
+        let resolvers =
+            level["typed_dns_resolver_config", "typed_config", "resolvers"]
+            ?? level["dns_resolution_config", "resolvers"] ?? level["dns_resolvers"]
+        let servers = (resolvers?.elements ?? []).compactMap { Self.address($0).map { Setting.text($0.text) } }
+        let values = [
+            ("resolver.servers", servers.isEmpty ? nil : Setting.list(Array(servers.prefix(8)))),
+            ("resolver.interval", level["dns_refresh_rate"]?.duration),
+        ]
+        for case (let key, let value?) in values {
+            if site.settings[key] == nil { site.settings[key] = value }
+            let advice = "\(key) applies to all pools; the first value in the file is used"
+            remarks.add(.changed, "name servers", at: position(level.line), advice)
+        }
+    }
+
+    private func usesHTTP2(_ cluster: YAMLDocument) -> Bool {
+        if cluster["http2_protocol_options"] != nil { return true }
+        let options = cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? []
+        return options.contains { $0["explicit_http_config", "http2_protocol_options"] != nil }
+    }
+
+    private func backends(_ cluster: YAMLDocument) -> [Setting] {
+        let isLogicalDNS = cluster["type"]?.text?.uppercased() == "LOGICAL_DNS"
+        var backends: [Setting] = []
+        for group in cluster["load_assignment", "endpoints"]?.elements ?? [] {
+            for endpoint in group["lb_endpoints"]?.elements ?? [] {
+                guard let address = Self.address(endpoint["endpoint", "address"]) else { continue }
+                var settings = Settings(entries: [.init(key: "address", value: .text(address.text))])
+                settings["weight"] = endpoint["load_balancing_weight"]?.text.flatMap(Int.init).map {
+                    .text("\(min($0, 256))")
+                }
+                settings["zone"] = group["locality", "zone"]?.text.map { .text($0) }
+                settings["backup"] = group["priority"]?.text.flatMap(Int.init).flatMap {
+                    $0 > 0 ? .text("\(min($0, 16))") : nil
+                }
+                if isLogicalDNS, address.text.contains(where: \.isLetter), !address.text.hasPrefix("[") {
+                    settings["addresses"] = "one"
+                }
+                backends.append(settings.entries.count == 1 ? .text(address.text) : .mapping(settings))
+            }
+        }
+        return backends + (cluster["hosts"]?.elements ?? []).compactMap { Self.address($0).map { .text($0.text) } }
+    }
+
+    // MARK: Health
+
+    private func healthCheck(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
+        var settings = Settings()
+        if let http = check["http_health_check"] {
+            settings["method"] = http["method"]?.text.flatMap { $0 == "GET" ? nil : .text($0) }
+            settings["path"] = http["path"]?.text.map { .text($0) }
+            settings["host"] = (http["host"] ?? cluster["name"])?.text.map { .text($0) }
+            let statuses = (http["expected_statuses"]?.elements ?? []).compactMap { status -> Setting? in
+                // Envoy's ranges exclude their end.
+                guard let start = status["start"]?.text.flatMap(Int.init),
+                    let end = status["end"]?.text.flatMap(Int.init)
+                else {
+                    return status.text.map { .text($0) }
+                }
+                return end - start == 1 ? .text("\(start)") : .text("\(start)-\(end - 1)")
+            }
+            if !statuses.isEmpty { settings["expected_statuses"] = statuses.count == 1 ? statuses[0] : .list(statuses) }
+        } else if let call = check["grpc_health_check"] {
+            settings["type"] = "grpc"
+            settings["service"] = call["service_name"]?.text.map { .text($0) }
+        } else {
+            settings["type"] = "tcp"
+            if let response = check["tcp_health_check", "receive"]?.elements.first?["text"]?.text {
+                settings["send.hex"] = check["tcp_health_check", "send", "text"]?.text.map { .text($0) }
+                settings["expect.hex"] = .text(response)
+            }
+        }
+        settings["interval"] = check["interval"]?.duration
+        settings["timeout"] = check["timeout"]?.duration
+        settings["healthy_threshold"] = check["healthy_threshold"]?.text.map { .text($0) }
+        settings["unhealthy_threshold"] = check["unhealthy_threshold"]?.text.map { .text($0) }
+        return .mapping(settings)
+    }
+
+    private static func passiveHealth(_ detection: YAMLDocument) -> Setting? {
+        var settings = Settings()
+        let failures = detection["consecutive_5xx"] ?? detection["consecutive_gateway_failure"]
+        settings["consecutive_failures"] = failures?.text.map { .text($0) }
+        if detection["consecutive_5xx"] != nil { settings["statuses"] = "500-599" }
+        settings["base_ejection"] = detection["base_ejection_time"]?.duration
+        settings["max_ejection"] = detection["max_ejection_time"]?.duration
+        settings["max_ejected_percent"] = detection["max_ejection_percent"]?.text.map { .text($0) }
+        return settings.isEmpty ? nil : .mapping(settings)
+    }
+
+    // MARK: TLS
+
+    private func readTLS(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
+        guard let context = cluster.tlsContext else { return }
+        let common = context["common_tls_context"]
+        var tls = Settings()
+        let checks = common.flatMap(validationContext)
+        // Envoy verifies no certificate unless a CA is configured.
+        if let authorities = checks?["trusted_ca"] {
+            // If the CA is not a file, name a missing file, so that the pool does not trust other CAs.
+            let file = authorities["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
+            tls["verify_depth"] = checks?["max_verify_depth"]?.text.map { .text($0) }
+            tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") && tls["verify_depth"] == nil ? nil : .text(file)
+        } else {
+            tls["verify"] = "false"
+        }
+        for entry in checks?.entries ?? [] where !["trusted_ca", "max_verify_depth"].contains(entry.key) {
+            let advice = "a backend's certificate is verified by tls.ca and tls.server_name alone"
+            pool.comments.append(remarks.add(.missing, entry.key, at: position(entry.line), advice))
+        }
+        tls["server_name"] = context["sni"]?.text.map { .text($0) }
+        let pair = common?["tls_certificates"]?.elements.first
+        tls["certificate"] = pair?["certificate_chain", "filename"]?.text.map { .text($0) }
+        tls["key"] = pair?["private_key", "filename"]?.text.map { .text($0) }
+        pool.settings["tls"] = tls.isEmpty ? ["verify": "true"] : .mapping(tls)
+    }
+}

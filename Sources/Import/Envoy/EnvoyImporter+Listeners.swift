@@ -1,0 +1,288 @@
+import ApusConfiguration
+
+// Imports listeners and their filters.
+
+extension EnvoyImporter {
+    func readListener(_ document: YAMLDocument) {
+        guard let address = Self.address(document["address"]) else {
+            remarks.add(.missing, "listener", at: position(document.line), "no supported listen address")
+            return
+        }
+        var comments = reportDirectives(document, "listener")
+        let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
+        if isUDP {
+            let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
+            comments.append(remarks.add(.missing, "listener for UDP", at: position(document.line), advice))
+        }
+        guard !isUDP, document["bind_to_port"]?.text != "false" else {
+            site.hasListeners = true
+            return site.comments += comments
+        }
+        let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
+        var listener = ImportedConfig.Listener(
+            name: NameSanitizer.unique(name, taken: site.listeners.map(\.name)),
+            address: address.text
+        )
+        let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
+        var steps: [RoutingStep] = []
+        var isSecure = false
+        for chain in chains {
+            comments += reportDirectives(chain, "filter_chain")
+            if readTLS(chain, &listener) { isSecure = true }
+            let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
+            let others = self.otherConditions(chain["filter_chain_match"])
+            let guards = clientCertificateChecks(chain, among: chains, &listener)
+            for filter in chain["filters"]?.elements ?? [] {
+                let config = filter["typed_config"] ?? filter["config"] ?? filter
+                switch filter["name"]?.text?.split(separator: ".").last {
+                case "http_connection_manager":
+                    let inner = guards + readConnectionManager(config, &listener)
+                    steps.append(.group(.all([Self.names(names, .host), others]).simplified, inner))
+                case "tcp_proxy":
+                    listener.kind = .tcp
+                    comments += reportDirectives(config, "tcp_proxy")
+                    listener.settings["timeouts.idle"] = config["idle_timeout"]?.duration ?? "1h"
+                    let shares = config["weighted_clusters", "clusters"]?.elements ?? []
+                    if shares.count > 1 {
+                        let advice = "all connections go to the first cluster"
+                        remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
+                    }
+                    if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
+                        let when = ConditionExpression.all([Self.names(names, .serverName), others]).simplified
+                        // TCP routes cannot match on a client certificate.
+                        steps.append(.route(when, guards.isEmpty ? .pool(NameSanitizer.name(clusters)) : .status(403)))
+                    }
+                case "rbac", "ext_authz", "client_ssl_auth", "wasm":
+                    steps += denyAll(filter, "add routes with match.client for the clients that may connect")
+                default:
+                    let text = filter["name"]?.text ?? "filter"
+                    comments.append(remarks.add(.missing, text, at: position(filter.line), "has no equivalent"))
+                    if steps.isEmpty { listener.kind = .tcp }
+                }
+            }
+        }
+        if Self.expectsProxyHeader(document, chains) {
+            listener.settings["accept_proxy"] = [
+                "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7",
+            ]
+            comments.append("accept_proxy: list your downstream proxies here; Envoy needed no such list.")
+        }
+        if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
+        listener.comments = comments
+        listener.acceptsIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
+        let info = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
+        listener.routes = RouteAssembler(listenerInfo: info, kind: listener.kind, remarks: remarks).routes(of: steps)
+        site.listeners.append(listener)
+    }
+
+    private static func expectsProxyHeader(_ listener: YAMLDocument, _ chains: [YAMLDocument]) -> Bool {
+        let filters = listener["listener_filters"]?.elements ?? []
+        return filters.contains { $0["name"]?.text?.hasSuffix("proxy_protocol") ?? false }
+            || chains.contains { $0["use_proxy_proto"]?.isTrue ?? false }
+    }
+
+    /// The filter chain's match conditions other than SNI.
+    private func otherConditions(_ match: YAMLDocument?) -> ConditionExpression {
+        let parts = (match?.entries ?? []).compactMap { entry -> ConditionExpression? in
+            switch entry.key {
+            case "server_names", "application_protocols": return nil
+            case "transport_protocol":
+                let speaks = ConditionExpression.condition(.clientHello, [.anything])
+                return entry.document.text == "tls" ? speaks : .not(speaks)
+            case "source_prefix_ranges":
+                let networks = entry.document.elements.compactMap { range in
+                    range["address_prefix"]?.text.map { "\($0)/\(range["prefix_len"]?.text ?? "32")" }
+                }
+                return .condition(.client, networks.map { .exact(CIDRNotation.normalized($0)) })
+            default:
+                remarks.add(.unserved, entry.key, at: position(entry.line), "add a listener for it")
+                return .unknown(entry.key)
+            }
+        }
+        return .all(parts)
+    }
+
+    private static func names(_ names: [String], _ subject: Condition.Subject) -> ConditionExpression {
+        names.isEmpty ? .constant(true) : .condition(subject, names.map(domainPattern))
+    }
+
+    /// The pattern for a domain, which may begin with `*`.
+    static func domainPattern(_ text: String) -> Pattern {
+        if text.hasPrefix("*") { return Pattern(kind: .suffix, text: String(text.dropFirst())) }
+        return text.hasSuffix("*") ? Pattern(kind: .prefix, text: String(text.dropLast())) : .exact(text)
+    }
+
+    /// Imports the certificates of a filter chain.
+    ///
+    /// Returns whether the chain uses TLS.
+    private func readTLS(_ chain: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> Bool {
+        guard let context = chain.tlsContext else { return false }
+        let common = context["common_tls_context"]
+        listener.settings["tls.certificates"] = listener.settings["tls.certificates"] ?? []
+        let named = (common?["tls_certificate_sds_secret_configs"]?.elements ?? []).map { secret in
+            secrets[secret["name"]?.text ?? ""]?["tls_certificate"] ?? secret
+        }
+        for pair in (common?["tls_certificates"]?.elements ?? []) + named {
+            guard let certificate = pair["certificate_chain", "filename"]?.text,
+                let key = pair["private_key", "filename"]?.text
+            else {
+                let advice = "save the certificate and key to files and set their paths here"
+                listener.comments.append(remarks.add(.missing, "tls_certificates", at: position(pair.line), advice))
+                listener.settings.append(
+                    [["certificate": "/etc/apus/\(listener.name).pem"]],
+                    to: ["tls", "certificates"]
+                )
+                continue
+            }
+            listener.settings.append(
+                [["certificate": .text(certificate), "key": .text(key)]],
+                to: ["tls", "certificates"]
+            )
+        }
+        let validation = common.flatMap(validationContext)
+        let isRequired = context["require_client_certificate"]?.isTrue ?? false
+        if let authorities = validation?["trusted_ca", "filename"]?.text {
+            listener.settings["tls.client_certificates.ca"] = .text(authorities)
+            if let lists = validation?["crl", "filename"]?.text {
+                listener.settings["tls.client_certificates.crl"] = .text(lists)
+            }
+            if let depth = validation?["max_verify_depth"]?.text {
+                listener.settings["tls.client_certificates.verify_depth"] = .text(depth)
+            }
+            if !isRequired { listener.settings["tls.client_certificates.mode"] = "optional" }
+        } else if isRequired {
+            // Naming a missing file denies all clients until the file exists.
+            listener.settings["tls.client_certificates.ca"] = .text("/etc/apus/\(listener.name)-clients.pem")
+        }
+        if common?["tls_params", "tls_minimum_protocol_version"]?.text == "TLSv1_3" {
+            listener.settings["tls.minimum_version"] = "1.3"
+        }
+        return true
+    }
+
+    /// The certificate validation context, inline or from a named SDS secret.
+    func validationContext(_ common: YAMLDocument) -> YAMLDocument? {
+        let combined = common["combined_validation_context"]
+        let secret = common["validation_context_sds_secret_config"] ?? combined?["validation_context_sds_secret_config"]
+        return common["validation_context"] ?? secret?["name"]?.text.flatMap { secrets[$0]?["validation_context"] }
+            ?? combined?["default_validation_context"]
+    }
+
+    // MARK: Requests
+
+    private func readConnectionManager(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener)
+        -> [RoutingStep]
+    {
+        listener.comments += reportDirectives(manager, "http_connection_manager")
+        listener.settings["timeouts.idle"] =
+            (manager["common_http_protocol_options", "idle_timeout"] ?? manager["idle_timeout"])?.duration
+        listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.duration
+        let size = manager["max_request_headers_kb"]?.text.flatMap(Int.init)
+        listener.settings["limits.header_size"] = size.map { .text("\(min($0, 1_024))KiB") }
+        site.addDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
+        listener.settings["upgrades"] = Self.upgrades(manager)
+        site.addDefaults(["upgrades": "off"], to: &listener.settings)
+        if manager["generate_request_id"]?.text != "false" {
+            site.addDefaults(["request_id": "true"], to: &listener.settings)
+        }
+        // By default Envoy passes the client's forwarding headers through.
+        if !(manager["use_remote_address"]?.isTrue ?? false) { site.passesForwardedHeaders = true }
+        for log in manager["access_log"]?.elements ?? [] {
+            let config = log["typed_config"] ?? log["config"]
+            let path = config?["path"]?.text
+            if let format = ["log_format", "format", "json_format"].lazy.compactMap({ config?[$0] }).first {
+                remarks.add(
+                    .missing,
+                    "log_format",
+                    at: position(format.line),
+                    "set log.access.format; json includes every field"
+                )
+            }
+            let isOut = path == nil || path == "/dev/stdout"
+            site.settings["log.access"] =
+                isOut ? "stdout" : .text("/var/log/apus/\(path?.split(separator: "/").last ?? "access.log")")
+        }
+        if let hops = manager["xff_num_trusted_hops"], hops.text != "0" {
+            remarks.add(
+                .missing,
+                "xff_num_trusted_hops",
+                at: position(hops.line),
+                "name the proxies under trusted_proxies"
+            )
+        }
+        if manager["server_header_transformation"]?.text ?? "OVERWRITE" == "OVERWRITE" {
+            listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
+        }
+        var steps: [RoutingStep] = []
+        (jwtConfig, hasCORS) = (nil, false)
+        for filter in manager["http_filters"]?.elements ?? [] { steps += self.filter(filter, &listener) }
+        guard let routes = manager["route_config"] else { return steps }
+        listener.comments += reportDirectives(routes, "route_config")
+        streamIdleTimeout = manager["stream_idle_timeout"]?.duration
+        return steps + virtualHostSteps(routes, listener)
+    }
+
+    /// The allowed upgrade protocols, or nil if none are configured.
+    static func upgrades(_ level: YAMLDocument) -> Setting? {
+        guard let all = level["upgrade_configs"]?.elements else { return nil }
+        let names = all.filter { $0["enabled"]?.text != "false" }.compactMap { $0["upgrade_type"]?.text?.lowercased() }
+        return names.isEmpty ? "off" : .list(names.map { .text($0) })
+    }
+
+    private func filter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
+        let text = filter["name"]?.text ?? "filter"
+        let name = text.split(separator: ".").last.map(String.init) ?? text
+        let config = filter["typed_config"] ?? filter["config"]
+        switch EnvoyFieldTable.filters[name] {
+        case .handled, .key:
+            if let config, EnvoyFieldTable.nestedFields[name] != nil {
+                listener.comments += reportDirectives(config, name)
+            }
+            if let passes = config?["pass_through_mode"], passes.isTrue {
+                remarks.add(.changed, "pass_through_mode", at: position(passes.line), "Apus responds with 200 itself")
+            }
+            if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
+                listener.settings["limits.body_size"] = .text(UnitConverter.formatted(bytes: size))
+            }
+            if let bucket = config?["token_bucket"],
+                let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text
+            {
+                let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
+                remarks.add(.changed, "token_bucket", at: position(bucket.line), advice)
+                listener.settings["rate_limit.requests"] = .text(tokens)
+                listener.settings["rate_limit.per"] = bucket["fill_interval"]?.duration
+                listener.settings["rate_limit.burst"] = bucket["max_tokens"]?.text.map { .text($0) }
+            }
+            if ["jwt_authn", "basic_auth", "ext_authz"].contains(name) {
+                return readAuthFilter(name, filter, config, &listener)
+            }
+            if name == "cors" { hasCORS = true }
+            if ["compressor", "gzip"].contains(name) { listener.settings["compression"] = "true" }
+            if name == "health_check",
+                let path = config?["headers"]?.elements.first.flatMap(Self.matcherPatterns)?.first,
+                path.kind == .exact
+            {
+                return [.route(.condition(.path, [path]), .status(200))]
+            }
+            return []
+        case .unneeded(let why):
+            remarks.add(.unneeded, text, at: position(filter.line), why)
+            return []
+        case .byArguments, .changed, .unserved: return []
+        case .refused(let advice):
+            return [
+                .route(
+                    .constant(true),
+                    .status(403, comments: [remarks.add(.refused, text, at: position(filter.line), advice)])
+                )
+            ]
+        case .missing(let advice):
+            listener.comments.append(remarks.add(.missing, text, at: position(filter.line), advice))
+        case nil:
+            listener.comments.append(
+                remarks.add(.missing, text, at: position(filter.line), "has no known equivalent")
+            )
+        }
+        return []
+    }
+}

@@ -1,0 +1,308 @@
+import ApusConfiguration
+
+// Imports virtual hosts and their routes.
+
+extension EnvoyImporter {
+    /// The steps for all virtual hosts, most specific domain first.
+    func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
+        let hosts = config["virtual_hosts"]?.elements ?? []
+        func rank(_ host: YAMLDocument) -> Int {
+            let domains = host["domains"]?.elements.compactMap(\.text) ?? []
+            return domains.map { $0 == "*" ? 2_000 : $0.contains("*") ? 1_000 - $0.count : 0 }.max() ?? 2_000
+        }
+        let ordered = hosts.enumerated().sorted { (rank($0.element), $0.offset) < (rank($1.element), $1.offset) }.map(
+            \.element
+        )
+        return ordered.map { host in
+            let comments = reportDirectives(host, "virtual_host")
+            let domains = host["domains"]?.elements.compactMap(\.text) ?? []
+            let isAny = domains.isEmpty || domains.contains("*")
+            var steps: [RoutingStep] = []
+            if let required = host["require_tls"], required.text != "NONE" {
+                if required.text != "ALL" {
+                    remarks.add(.changed, "require_tls", at: position(required.line), "internal clients need TLS, too")
+                }
+                var route = ImportedRoute(target: Settings())
+                route.target["redirect.scheme"] = "https"
+                steps.append(.route(.not(.secure), route))
+            }
+            for route in host["routes"]?.elements ?? [] { steps.append(step(route, host, config, listener)) }
+            // A request that no route of its host matches does not go to the routes of other hosts.
+            if !isAny { steps.append(.route(.constant(true), .status(404))) }
+            return .group(
+                isAny ? .constant(true) : .condition(.host, Pattern.forHostHeader(domains.map(Self.domainPattern))),
+                NginxImporter.commented(steps, comments)
+            )
+        }
+    }
+
+    private func step(
+        _ document: YAMLDocument,
+        _ host: YAMLDocument,
+        _ config: YAMLDocument,
+        _ listener: ImportedConfig.Listener
+    ) -> RoutingStep {
+        for level in [config, host, document] { reportPerFilterConfig(of: level) }
+        let comments =
+            reportDirectives(document, "route") + (document["match"].map { reportDirectives($0, "match") } ?? [])
+        var route = ImportedRoute(target: Settings())
+        if let response = document["direct_response"] {
+            route = .status(response["status"]?.text.flatMap(Int.init) ?? 200)
+            route.target["respond.body"] = (response["body", "inline_string"] ?? response["body", "inline_bytes"])?.text
+                .map { .text($0) }
+            if route.target["respond.body"] != nil { route.target["respond.headers.content-type"] = "text/plain" }
+        } else if let redirect = document["redirect"] {
+            route.target["redirect"] = Self.redirect(redirect)
+            route.comments = reportDirectives(redirect, "redirect")
+        } else if let action = document["route"] {
+            route = self.action(action, of: host, document["match"], &route)
+        } else {
+            route = .status(501)
+        }
+        // The last mutation wins. By default Envoy applies the outermost level last.
+        let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
+        for level in isInnerLast ? [config, host, document] : [document, host, config] {
+            readHeaders(level, route.isProxied, &route.settings)
+        }
+        // A configured Content-Type header overrides Envoy's default.
+        let named = ["set", "add"].flatMap { route.settings[["response_headers", $0]]?.settings.entries ?? [] }
+        if named.contains(where: { $0.key.lowercased() == "content-type" }), route.target["respond.body"] != nil {
+            route.target["respond.headers"] = nil
+        }
+        if isAuthDisabled([document, host], listener) { route.settings["basic_auth"] = "off" }
+        if route.isProxied, hasCORS {
+            let ofAction = document["route", "cors"]
+            let policy = [document, host].lazy.compactMap { $0["typed_per_filter_config"]?.filterConfig("cors") }.first
+            route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(cors)
+        }
+        route.comments = comments + route.comments
+        route.origin = ImportedRoute.Origin(directive: "route", position: position(document.line))
+        // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
+        let when = condition(document["match"], allowsPartialSegment: route.captures.groups != nil)
+        if when.hasUnknown, !route.deniesRequests {
+            let advice = "its match has no equivalent: add a route"
+            let comment = remarks.add(.unserved, "match", at: position(document.line), advice)
+            return .route(when, .unserved(comment))
+        }
+        return requiringJWT(route, when: when, levels: [document, host, config])
+    }
+
+    /// Reports unsupported `typed_per_filter_config`: everything except CORS, JWT and disabled authentication.
+    private func reportPerFilterConfig(of level: YAMLDocument) {
+        for entry in level["typed_per_filter_config"]?.entries ?? [] {
+            let name = entry.key.split(separator: ".").last ?? ""
+            let isOff =
+                ["basic_auth", "ext_authz"].contains(name) && entry.document["disabled"]?.isTrue == true
+            guard name != "cors", name != "jwt_authn", !isOff else { continue }
+            remarks.add(
+                .missing,
+                entry.key,
+                at: position(entry.line),
+                "the listener's settings also apply to these routes"
+            )
+        }
+    }
+
+    // MARK: Conditions
+
+    /// Translates a route's `match`.
+    ///
+    /// With `allowsPartialSegment`, a prefix may end mid-segment.
+    func condition(_ match: YAMLDocument?, allowsPartialSegment: Bool) -> ConditionExpression {
+        guard let match else { return .constant(true) }
+        let ignoresCase = match["case_sensitive"]?.text == "false"
+        var parts: [ConditionExpression] = []
+        func path(_ kind: Pattern.Kind, _ text: String?) {
+            guard let text, !(kind == .prefix && text == "/") else { return }
+            parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
+        }
+        let prefix = match["prefix"]?.text
+        if allowsPartialSegment {
+            path(.whole, prefix.map { Pattern.escaped($0) + "(.*)" })
+        } else {
+            path(.prefix, prefix)
+        }
+        path(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
+        path(.exact, match["path"]?.text)
+        path(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
+        if match["grpc"] != nil {
+            parts.append(.condition(.header("content-type"), [Pattern(kind: .prefix, text: "application/grpc")]))
+        }
+        for header in match["headers"]?.elements ?? [] {
+            guard let patterns = Self.matcherPatterns(header), let name = header["name"]?.text else {
+                remarks.add(.missing, "headers", at: position(header.line), "set match.headers")
+                parts.append(.unknown("headers"))
+                continue
+            }
+            let subjects: [String: Condition.Subject] = [
+                ":authority": .host, "host": .host, ":method": .method, ":path": .path,
+            ]
+            var part = ConditionExpression.condition(subjects[name.lowercased()] ?? .header(name), patterns)
+            if name == ":scheme" { part = patterns.first?.text == "http" ? .not(.secure) : .secure }
+            let isNegated = (header["invert_match"]?.isTrue ?? false) != (header["present_match"]?.text == "false")
+            parts.append(isNegated ? .not(part) : part)
+        }
+        for parameter in match["query_parameters"]?.elements ?? [] {
+            guard let name = parameter["name"]?.text else { continue }
+            parts.append(.condition(.query(name), Self.matcherPatterns(parameter) ?? [.anything]))
+        }
+        return .all(parts)
+    }
+
+    /// The patterns of a header or query parameter matcher, or nil if the match type is unsupported.
+    static func matcherPatterns(_ matcher: YAMLDocument) -> [Pattern]? {
+        let text = matcher["string_match"] ?? matcher
+        let ignoresCase = text["ignore_case"]?.isTrue ?? false
+        let kinds: [(String, Pattern.Kind)] = [
+            ("exact", .exact), ("exact_match", .exact), ("value", .exact), ("prefix", .prefix),
+            ("prefix_match", .prefix),
+            ("suffix", .suffix), ("suffix_match", .suffix), ("contains", .substring), ("contains_match", .substring),
+        ]
+        for (key, kind) in kinds {
+            if let value = text[key]?.text { return [Pattern(kind: kind, text: value, ignoresCase: ignoresCase)] }
+        }
+        if let expression = (text["safe_regex", "regex"] ?? text["safe_regex_match", "regex"])?.text {
+            return [Pattern(kind: .whole, text: expression, ignoresCase: ignoresCase)]
+        }
+        let keys = matcher.entries.map(\.key).filter { $0 != "name" && $0 != "invert_match" }
+        return keys.isEmpty || keys == ["present_match"] ? [.anything] : nil
+    }
+
+    // MARK: Actions
+
+    private func action(
+        _ action: YAMLDocument,
+        of host: YAMLDocument,
+        _ match: YAMLDocument?,
+        _ route: inout ImportedRoute
+    )
+        -> ImportedRoute
+    {
+        route.comments = reportDirectives(action, "action")
+        if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.name(cluster)) }
+        let shares = (action["weighted_clusters", "clusters"]?.elements ?? []).compactMap { share -> Setting? in
+            guard let name = share["name"]?.text else { return nil }
+            if let other = share.entries.first(where: { !["name", "weight"].contains($0.key) }) {
+                remarks.add(
+                    .missing,
+                    other.key,
+                    at: position(other.line),
+                    "add a route for each weighted cluster, or handle this in the backend"
+                )
+            }
+            return ["pool": .text(NameSanitizer.name(name)), "weight": .text(share["weight"]?.text ?? "1")]
+        }
+        if !shares.isEmpty { route.target["pools"] = .list(shares) }
+        guard !route.target.isEmpty else { return .status(501, comments: route.comments) }
+        // Envoy's default is 15 s, and 0 means no limit.
+        let time = action["timeout"]
+        route.settings["timeouts.response"] = time.map { $0.duration ?? "24h" } ?? "15s"
+        route.settings["timeouts.idle"] = action["idle_timeout"]?.duration
+        if let prefix = action["prefix_rewrite"]?.text {
+            if let whole = match?["path"]?.text, !whole.isEmpty {
+                route.settings["rewrite.path"] = .text(prefix)
+            } else {
+                route.replacePrefix((match?["prefix"] ?? match?["path_separated_prefix"])?.text ?? "/", with: prefix)
+            }
+        }
+        if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,
+            let target = rewrite["substitution"]?.text
+        {
+            route.settings["rewrite.path"] = "${map:\(map(replacing: expression, with: target, line: rewrite.line))}"
+        }
+        if let name = (action["host_rewrite_literal"] ?? action["host_rewrite"])?.text {
+            route.settings["rewrite.host"] = .text(name)
+        }
+        if action["auto_host_rewrite"]?.isTrue ?? false, let pool = route.pools.first,
+            let backend = site.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements.first
+        {
+            let address = backend.text ?? backend.settings["address"]?.text
+            route.settings["rewrite.host"] = address.map { .text(String($0.prefix { $0 != ":" })) }
+        }
+        route.settings["upgrades"] = Self.upgrades(action)
+        if let policy = action["retry_policy"] ?? host["retry_policy"] {
+            route.settings["retries"] = retries(policy)
+        }
+        if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamIdleTimeout }
+        site.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
+        if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
+            route.settings["mirror.pool"] = .text(NameSanitizer.name(cluster))
+            route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.percent)
+        }
+        readHashKey(action, route)
+        return route
+    }
+
+    /// Generates a map that applies a regex substitution to the path, and returns its name.
+    private func map(replacing expression: String, with target: String, line: Int) -> String {
+        let isAtStart = expression.hasPrefix("^")
+        if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
+            remarks.add(.changed, "regex_rewrite", at: position(line), "only the first match in a path is replaced")
+        }
+        // Group 1 captures the text before the match.
+        let shift = isAtStart ? 0 : 1
+        let text = target.replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
+        let rest = "${\(RegexCaptureGroups.count(in: expression) + shift + 1)}"
+        let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
+        let value = (isAtStart ? "" : "${1}") + text + rest
+        return generatedMaps.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
+    }
+
+    private func readHashKey(_ action: YAMLDocument, _ route: ImportedRoute) {
+        guard let policy = action["hash_policy"]?.elements.first, let pool = route.pools.first else { return }
+        if let name = policy["header", "header_name"]?.text { hashKeys[pool] = ["header": .text(name)] }
+        if let name = policy["cookie", "name"]?.text { hashKeys[pool] = ["cookie": .text(name)] }
+        if let name = policy["query_parameter", "name"]?.text { hashKeys[pool] = .text("${query:\(name)}") }
+    }
+
+    /// Converts a fractional percent to a whole percentage of at least 1.
+    private static func percent(_ share: YAMLDocument) -> Setting? {
+        let units = ["HUNDRED": 1.0, "TEN_THOUSAND": 100, "MILLION": 10_000]
+        guard let unit = units[share["denominator"]?.text ?? "HUNDRED"],
+            let count = share["numerator"]?.text.flatMap(Double.init), count < 100 * unit
+        else { return nil }
+        return .text("\(max(1, Int(count / unit)))")
+    }
+
+    private func retries(_ policy: YAMLDocument) -> Setting {
+        var reasons: [Setting] = []
+        for reason in (policy["retry_on"]?.text ?? "").split(separator: ",").map({ $0.drop { $0 == " " } }) {
+            switch reason {
+            case "5xx": reasons += ["connect_failure", "reset", "500", "502", "503", "504"]
+            case "gateway-error": reasons += ["502", "503", "504"]
+            case "connect-failure", "refused-stream": reasons.append("connect_failure")
+            case "reset": reasons += ["connect_failure", "reset"]
+            case "retriable-4xx": reasons.append("409")
+            case "retriable-status-codes":
+                reasons += (policy["retriable_status_codes"]?.elements ?? []).compactMap { $0.text.map { .text($0) } }
+            default:
+                remarks.add(.missing, "retry_on: \(reason)", at: position(policy.line), "unsupported retry condition")
+            }
+        }
+        var settings = Settings()
+        let unique = reasons.reduce(into: [Setting]()) { if !$0.contains($1) { $0.append($1) } }
+        if !unique.isEmpty { settings["on"] = .list(unique) }
+        let count = policy["num_retries"]?.text.flatMap(Int.init) ?? 1
+        settings["attempts"] = .text("\(min(count + 1, ValueConversion.maxAttempts))")
+        if count >= ValueConversion.maxAttempts {
+            let advice = ValueConversion.attemptAdvice
+            remarks.add(.changed, "num_retries: \(count)", at: position(policy.line), advice)
+        }
+        settings["per_try_timeout"] = policy["per_try_timeout"]?.duration
+        return .mapping(settings)
+    }
+
+    private static func redirect(_ redirect: YAMLDocument) -> Setting {
+        var settings = Settings()
+        settings["scheme"] =
+            redirect["https_redirect"]?.isTrue ?? false ? "https" : redirect["scheme_redirect"]?.text.map { .text($0) }
+        settings["host"] = redirect["host_redirect"]?.text.map { .text($0) }
+        settings["port"] = redirect["port_redirect"]?.text.map { .text($0) }
+        settings["path"] = redirect["path_redirect"]?.text.map { .text($0) }
+        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text(MatchBuilder.withoutTrailingSlash($0)) }
+        let statuses = ["FOUND": "302", "SEE_OTHER": "303", "TEMPORARY_REDIRECT": "307", "PERMANENT_REDIRECT": "308"]
+        settings["status"] = redirect["response_code"]?.text.flatMap { statuses[$0] }.map { .text($0) }
+        if redirect["strip_query"]?.isTrue ?? false { settings["strip_query"] = "true" }
+        return .mapping(settings)
+    }
+}

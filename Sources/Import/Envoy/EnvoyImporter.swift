@@ -1,0 +1,154 @@
+import ApusConfiguration
+
+extension YAMLDocument {
+    /// The value at a path of keys.
+    subscript(path: String...) -> YAMLDocument? { path.reduce(Optional(self)) { $0?[$1] } }
+    /// The elements of a list.
+    ///
+    /// Any other value is treated as a list of one.
+    var elements: [YAMLDocument] { if case .list(let elements) = value { elements } else { [self] } }
+    /// The entries of a mapping; none for anything else.
+    var entries: [Entry] { if case .mapping(let entries) = value { entries } else { [] } }
+    /// A filter's configuration, looked up by the last component of its dotted name.
+    func filterConfig(_ name: String) -> YAMLDocument? {
+        entries.first { $0.key.split(separator: ".").last.map(String.init) == name }?.document
+    }
+    /// The TLS context of a filter chain or cluster, under its current or deprecated key.
+    var tlsContext: YAMLDocument? {
+        if self["transport_socket", "name"]?.text?.hasSuffix("raw_buffer") ?? false { return nil }
+        return self["transport_socket", "typed_config"] ?? self["tls_context"]
+            ?? self["hidden_envoy_deprecated_tls_context"]
+    }
+    var isTrue: Bool { text == "true" }
+    /// The cluster with stray health check keys moved under `health_checks`.
+    ///
+    /// YAML copied from a web page may have lost its indentation.
+    fileprivate var withReindentedHealthCheck: YAMLDocument {
+        guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
+            self["interval"] != nil
+        else {
+            return self
+        }
+        let ofRequest: Set = ["path", "host", "expected_statuses", "service_name"]
+        var check = own + entries.filter { $0.key != "health_checks" && !ofRequest.contains($0.key) }
+        if let index = check.firstIndex(where: { $0.key == "http_health_check" }), check[index].document.text != nil {
+            check[index].document.value = .mapping(entries.filter { ofRequest.contains($0.key) })
+        }
+        var cluster = self
+        var whole = checks
+        whole.value = .list([YAMLDocument(value: .mapping(check), line: checks.line)])
+        cluster.value = .mapping([Entry(key: "health_checks", line: checks.line, document: whole)])
+        return cluster
+    }
+    /// The milliseconds of a time such as `0.25s` or `{seconds: 1}`.
+    var milliseconds: Int? {
+        if let text { return UnitConverter.duration(text, unit: 1_000) }
+        let parts = [
+            self["seconds"]?.text.flatMap(Int.init).map { $0 * 1_000 },
+            self["nanos"]?.text.flatMap(Int.init).map { $0 / 1_000_000 },
+        ]
+        return parts.compactMap { $0 }.isEmpty ? nil : parts.reduce(0) { $0 + ($1 ?? 0) }
+    }
+    /// The duration in Apus syntax, or nil if it is zero or invalid.
+    var duration: Setting? { milliseconds.flatMap(UnitConverter.formatted) }
+}
+
+/// Imports Envoy configuration files.
+final class EnvoyImporter {
+    let remarks: RemarkCollector
+    /// The configuration imported so far.
+    var site = ImportedConfig()
+    /// The file that is being read.
+    private var file = ""
+    /// Maps generated for use in templates.
+    let generatedMaps = GeneratedMaps()
+    /// Static secrets (certificates and CAs) by name.
+    private(set) var secrets: [String: YAMLDocument] = [:]
+    /// The default idle timeout for routes that set none.
+    var streamIdleTimeout: Setting?
+    /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
+    var jwtConfig: YAMLDocument?
+    /// Whether the CORS filter is enabled.
+    ///
+    /// Without it, Envoy ignores CORS policies.
+    var hasCORS = false
+    /// The `hash_key` from the routes' hash policy, by pool name.
+    var hashKeys: [String: Setting] = [:]
+
+    init(remarks: RemarkCollector) { self.remarks = remarks }
+
+    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
+        for source in files {
+            file = source.name
+            do throws(ConfigurationErrors) {
+                if let document = try YAMLDocument.read(source.bytes, file: source.name) { read(document) }
+            } catch {
+                throw Importer.Failure(lines: error.errors.map(\.description))
+            }
+        }
+        site.add(maps: generatedMaps.all)
+        site.noteMatchDifferences(of: "Envoy")
+        if site.listeners.contains(where: { $0.kind == .http }) {
+            site.comments += [
+                "No x-envoy-* headers are sent to backends or clients.",
+                "timeouts.response ends when the response starts; Envoy's timeout covered the whole response.",
+            ]
+        }
+        for index in site.pools.indices {
+            let algorithm = site.pools[index].settings["algorithm"]?.text
+            guard ["consistent_hash", "maglev"].contains(algorithm) else { continue }
+            site.pools[index].settings["hash_key"] = hashKeys[site.pools[index].name]
+        }
+        return site
+    }
+
+    private func read(_ document: YAMLDocument) {
+        if case .list(let elements) = document.value { return elements.forEach(read) }
+        // An xDS response stored in a file.
+        if let resources = document["resources"] { return resources.elements.forEach(read) }
+        // The document may be a snippet: a listener, a cluster, or part of one.
+        if document["filter_chains"] != nil { return readListener(document) }
+        let parts = ["load_assignment", "health_checks", "lb_policy", "outlier_detection", "circuit_breakers", "hosts"]
+        if document["static_resources"] == nil, parts.contains(where: { document[$0] != nil }) {
+            return readCluster(document.withReindentedHealthCheck)
+        }
+        site.comments += reportDirectives(document, "bootstrap")
+        readResolver(of: document)
+        let resources = document["static_resources"] ?? document
+        for secret in resources["secrets"]?.elements ?? [] { secrets[secret["name"]?.text ?? ""] = secret }
+        for cluster in resources["clusters"]?.elements ?? [] { readCluster(cluster) }
+        for listener in resources["listeners"]?.elements ?? [] { readListener(listener) }
+    }
+
+    /// The position of a line in the current file.
+    func position(_ line: Int) -> FilePosition { FilePosition(file: file, line: line) }
+
+    /// Recursively reports the message's fields that are not imported exactly.
+    ///
+    /// Returns comments for the output.
+    func reportDirectives(_ document: YAMLDocument, _ message: String) -> [String] {
+        document.entries.filter { $0.key != "@type" }.flatMap { entry in
+            let rule = EnvoyFieldTable.rule(for: entry.key, of: message)
+            if let remark = DirectiveRule.remark(rule, entry.key, [entry.document.text ?? ""], at: position(entry.line))
+            {
+                return remarks.add([remark])
+            }
+            guard let part = EnvoyFieldTable.nestedMessage(entry.key, of: message) else { return [] }
+            return entry.document.elements.flatMap { reportDirectives($0, part) }
+        }
+    }
+
+    /// An address in Apus syntax, and its port.
+    static func address(_ document: YAMLDocument?) -> (text: String, port: Int?)? {
+        let socket = document?["socket_address"] ?? document?["address", "socket_address"]
+        if let pipe = (document?["pipe"] ?? document?["address", "pipe"])?["path"]?.text {
+            return ("unix:" + pipe, nil)
+        }
+        guard let host = socket?["address"]?.text else { return nil }
+        let written = socket?["port_value"]?.text ?? "80"
+        let isIPv6 = host.contains(":") && !host.hasPrefix("[")
+        return (
+            "\(isIPv6 ? "[\(host)]" : host.hasSuffix(".") ? String(host.dropLast()) : host):\(written)", Int(written)
+        )
+    }
+}

@@ -1,0 +1,209 @@
+import ApusConfiguration
+
+/// Imports HAProxy configuration files.
+final class HAProxyImporter {
+    let environment: any ConfigurationEnvironment
+    let remarks: RemarkCollector
+    /// The configuration imported so far.
+    var site = ImportedConfig()
+    /// The `backend` sections, and `listen` sections with servers, by name.
+    var backends: [String: HAProxySection] = [:]
+    var global = HAProxySection(kind: "global", name: "", arguments: [], position: FilePosition(file: "", line: 1))
+    /// The period for which each stick table measures rates, by the name of its section.
+    var periods: [String: String] = [:]
+    /// The users of each `userlist`, by its name.
+    var users: [String: HAProxyUsers] = [:]
+    /// The text of all conditions that test cookies.
+    private(set) var cookieConditions = ""
+    /// Maps generated for templates and conditions.
+    private(set) lazy var maps = HAProxyMaps(
+        lines: { [unowned self] in lines(of: $0) },
+        fileExists: { [unowned self] in (try? environment.bytes(of: $0)) != nil }
+    )
+
+    init(environment: any ConfigurationEnvironment, remarks: RemarkCollector) {
+        self.environment = environment
+        self.remarks = remarks
+    }
+
+    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
+        var sections = files.flatMap { HAProxySection.sections(of: $0.text, file: $0.name) }
+        for section in sections where section.kind == "userlist" { users[section.name] = HAProxyUsers(section) }
+        for section in sections where section.kind == "global" { global.lines += section.lines }
+        if let first = files.first { global.position.file = first.name }
+        site.comments += reportDirectives(global)
+        sections = withDefaults(sections)
+        for section in sections {
+            for table in section.all("stick-table") {
+                let rate = table.words.joined(separator: " ").firstMatch(of: #/(?:http_req|conn)_rate\(([^)]+)\)/#)
+                periods[section.name] = rate.map { String($0.output.1) }
+            }
+        }
+        sections = sections.map { withEnvironment($0.withoutNegatedOptions.withVariablesInlined) }
+        sections = sections.map { $0.withInferredMode(among: sections) }
+        cookieConditions = sections.flatMap(\.lines).filter { $0.text.contains("cook") && $0.name != "cookie" }
+            .map(\.text).joined(separator: "\n")
+        let hasFrontends = sections.contains { $0.kind == "frontend" || $0.kind == "listen" }
+        for section in sections where ["backend", "listen", ""].contains(section.kind) {
+            guard section.kind == "backend" || section.hasServers else {
+                if section.kind.isEmpty { site.comments += reportDirectives(section) }
+                continue
+            }
+            backends[section.name] = section
+            // Requests to a backend without servers get a 503.
+            if section.hasServers || !hasFrontends {
+                readPool(section)
+            } else {
+                site.comments += reportDirectives(section)
+            }
+        }
+        for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
+        for section in sections
+        where !["frontend", "listen", "backend", "defaults", "global", "userlist", ""].contains(section.kind) {
+            if section.kind == "resolvers" {
+                readResolvers(section)
+                continue
+            }
+            let text = "\(section.kind) \(section.name)"
+            let advice =
+                section.kind == "peers"
+                ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
+            site.comments.append(remarks.add(.missing, text, at: section.position, advice))
+        }
+        readGlobalSettings(sections)
+        site.noteMatchDifferences(of: "HAProxy")
+        site.add(maps: maps.all)
+        return site
+    }
+
+    /// Prepends to each section the lines of its `defaults`.
+    private func withDefaults(_ sections: [HAProxySection]) -> [HAProxySection] {
+        var defaults: [HAProxyLine] = []
+        var named: [String: [HAProxyLine]] = [:]
+        return sections.compactMap { section in
+            var section = section
+            let from = section.arguments.firstIndex(of: "from").flatMap { index in
+                section.arguments.indices.contains(index + 1) ? named[section.arguments[index + 1]] : nil
+            }
+            if section.kind == "defaults" {
+                site.comments += reportDirectives(section)
+                defaults = (from ?? []) + section.lines
+                named[section.name] = defaults
+                return nil
+            }
+            guard ["frontend", "listen", "backend"].contains(section.kind) else { return section }
+            section.ownLines = section.lines
+            section.lines = (from ?? defaults) + section.lines
+            return section
+        }
+    }
+
+    /// Expands the environment variables in a section's conditions, if they are set.
+    private func withEnvironment(_ section: HAProxySection) -> HAProxySection {
+        var section = section
+        for (index, line) in section.lines.enumerated() {
+            let condition = line.words.lastIndex { $0 == "if" || $0 == "unless" }
+            guard let start = line.name == "acl" ? 2 : condition, start < line.words.count else { continue }
+            section.lines[index].words[start...] = ArraySlice(
+                line.words[start...].map { word in
+                    word.replacing(#/\$\{env:(\w+)\}/#) {
+                        environment.variable(String($0.output.1)) ?? String($0.output.0)
+                    }
+                }
+            )
+        }
+        return section
+    }
+
+    // MARK: Unsupported directives
+
+    /// Reports the section's lines that are not imported exactly, except inherited ones.
+    ///
+    /// Returns comments for the output.
+    func reportDirectives(_ section: HAProxySection) -> [String] {
+        let lines = section.ownLines ?? section.lines
+        return remarks.add(
+            lines.compactMap {
+                DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.position)
+            }
+        )
+    }
+
+    /// The Apus settings to which the directive table maps the section's lines.
+    func keys(of owner: DirectiveRule.Owner, in section: HAProxySection) -> Settings {
+        var settings = Settings()
+        for line in section.lines {
+            guard case .key(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.name) else {
+                continue
+            }
+            switch conversion.value(line.arguments) {
+            case .mapping(let inner)?: for entry in inner.entries { settings["\(path).\(entry.key)"] = entry.value }
+            case let value: settings[path] = value
+            }
+        }
+        return settings
+    }
+
+    /// The lines of a file of patterns or of a map, without comments; nil where it cannot be read.
+    func lines(of path: String) -> [String]? {
+        let candidates = [
+            path,
+            NginxImporter.directory(of: global.position.file)
+                + (path.split(separator: "/").last.map(String.init) ?? ""),
+        ]
+        guard let bytes = candidates.lazy.compactMap({ try? self.environment.bytes(of: $0) }).first else {
+            let position = FilePosition(file: global.position.file, line: 1)
+            remarks.add(
+                .absent,
+                path,
+                at: position,
+                "conditions and maps need this file: copy it to this host and import again"
+            )
+            return nil
+        }
+        let lines = YAMLDocument.text(of: bytes).split(separator: "\n").map { $0.trimmingPrefix(while: \.isWhitespace) }
+        return lines.filter { !$0.isEmpty && !$0.hasPrefix("#") }.map { String($0) }
+    }
+
+    /// Reads the name servers of a `resolvers` section.
+    private func readResolvers(_ section: HAProxySection) {
+        let servers = section.lines.filter { $0.words[0] == "nameserver" }.compactMap { $0.words.last }.map { address in
+            ["udp@", "tcp@", "udp4@", "tcp4@"].reduce(address) {
+                $0.hasPrefix($1) ? String($0.dropFirst($1.count)) : $0
+            }
+        }
+        guard !servers.isEmpty, site.settings["resolver.servers"] == nil else { return }
+        site.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
+        let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
+        site.settings["resolver.interval"] = valid.flatMap {
+            ValueConversion.milliseconds.value(Array($0.words.suffix(1)))
+        }
+    }
+
+    /// Reads logs and other settings for the whole node.
+    private func readGlobalSettings(_ sections: [HAProxySection]) {
+        if let limit = global.last("maxconn"), let count = limit.arguments.first.flatMap(Int.init) {
+            site.settings["node.max_connections"] = .text("\(count)")
+        }
+        let logs = sections.flatMap(\.lines).contains { line in
+            ["option httplog", "option tcplog"].contains(line.name)
+                || line.name == "log" && line.arguments.first == "global"
+        }
+        let targets = global.all("log")
+        if let target = targets.first, let address = target.arguments.first {
+            for other in targets.dropFirst() where other.arguments.first != address {
+                remarks.add(.missing, other.text, at: other.position, "logs go to one syslog server")
+            }
+            let isStandard = ["stdout", "stderr"].contains(address)
+            if logs { site.settings["log.access"] = isStandard ? "stdout" : "syslog" }
+            // HAProxy's options stand between: len, format, sample.
+            let facility = target.arguments.dropFirst().first {
+                $0.hasPrefix("local") || ["daemon", "user"].contains($0)
+            }
+            if !isStandard { site.settings["log.syslog"] = SyslogTarget(address: address, facility: facility).settings }
+        }
+        if let time = global.last("hard-stop-after"), let value = ValueConversion.milliseconds.value(time.arguments) {
+            site.settings["drain.deadline"] = value
+        }
+    }
+}

@@ -1,0 +1,137 @@
+import ApusConfiguration
+
+/// Flattens routing steps into the routes of one listener.
+struct RouteAssembler {
+    /// The listener's properties, used to resolve conditions.
+    let listenerInfo: ConditionExpression.ListenerInfo
+    /// The listener's protocol.
+    ///
+    /// Connections that match no route are reset.
+    var kind = ImportedConfig.Kind.http
+    /// Collects remarks on routes that cannot be expressed.
+    let remarks: RemarkCollector
+
+    /// The routes equivalent to the steps.
+    func routes(of steps: [RoutingStep]) -> [ImportedRoute] {
+        var routes: [ImportedRoute] = []
+        // Requests that an earlier route matches never get to a later one.
+        for route in self.routes(of: steps, within: .constant(true)) {
+            let isShadowed = routes.contains { $0.match == route.match && $0.target["redirect.scheme"] == nil }
+            if !isShadowed { routes.append(route) }
+        }
+        // Denied connections must not fall through to later routes. Without those routes, they are reset.
+        if kind != .http, let first = routes.firstIndex(where: \.deniesRequests) { routes.removeSubrange(first...) }
+        // Routes after a catch-all are unreachable.
+        if let last = routes.firstIndex(where: { $0.match.isEmpty }) { routes.removeSubrange((last + 1)...) }
+        return Self.removingRedundant(routes)
+    }
+
+    /// Removes trailing routes that duplicate the catch-all, and a catch-all that only returns the default 404.
+    private static func removingRedundant(_ routes: [ImportedRoute]) -> [ImportedRoute] {
+        var routes = routes
+        guard var last = routes.popLast() else { return [] }
+        while let other = routes.last, last.match.isEmpty, other.target == last.target, other.settings == last.settings
+        {
+            last.comments = other.comments + last.comments
+            routes.removeLast()
+        }
+        let isDefault404 =
+            last.match.isEmpty && last.comments.isEmpty && last.target == ImportedRoute.status(404).target
+        return isDefault404 && last.settings.isEmpty && !routes.isEmpty ? routes : routes + [last]
+    }
+
+    private func routes(of steps: [RoutingStep], within context: ConditionExpression) -> [ImportedRoute] {
+        var requirement = context
+        var routes: [ImportedRoute] = []
+        var last: [ImportedRoute] = []
+        let steps = steps.flatMap(ungrouped)
+        for (index, step) in steps.enumerated() {
+            guard case .route(let condition, let route) = step else {
+                guard case .group(let condition, let inner) = step else { continue }
+                routes += self.routes(of: inner, within: .all([requirement, condition]))
+                continue
+            }
+            let when = condition.resolved(listenerInfo)
+            if when == .constant(false) { continue }
+            // Connections are proxied or reset; they cannot get an HTTP response.
+            if kind != .http, !route.isProxied, !route.deniesRequests { continue }
+            let isInverted = kind != .http && route.deniesRequests
+            let both = ConditionExpression.all([requirement, when])
+            // For a single condition the order of the routes is changed below, which is easier to read than a negated expression.
+            let isSingleCondition = if case .condition = when { true } else { false }
+            if !isInverted,
+                let written = expanded(route, when: both)
+                    ?? (isSingleCondition ? nil : expanded(route, when: both, allowsNegation: true))
+            {
+                routes += written
+            } else if route.deniesRequests || isExhaustive(steps[(index + 1)...]) {
+                // If only the negation can be expressed, add it to all later routes and put this route last.
+                if kind == .http || !route.deniesRequests {
+                    last = (expanded(route, when: requirement) ?? [route]) + last
+                }
+                requirement = .all([requirement, .not(when)])
+            } else {
+                routes += expanded(route, when: both, allowsNegation: true) ?? unserved(route, when: both, requirement)
+            }
+            if when == .constant(true) { break }
+        }
+        return routes + last
+    }
+
+    /// Distributes a group's condition over its steps if the condition cannot be expressed alone.
+    private func ungrouped(_ step: RoutingStep) -> [RoutingStep] {
+        guard case .group(let condition, let inner) = step,
+            MatchBuilder().matches(condition.resolved(listenerInfo)) == nil
+        else {
+            return [step]
+        }
+        return inner.flatMap(ungrouped).map { step in
+            switch step {
+            case .route(let when, let route): .route(.all([condition, when]), route)
+            case .group(let when, let inner): .group(.all([condition, when]), inner)
+            }
+        }
+    }
+
+    /// Whether one of the steps matches all requests.
+    private func isExhaustive(_ steps: ArraySlice<RoutingStep>) -> Bool {
+        steps.contains { step in
+            switch step {
+            case .route(let when, _): when.resolved(listenerInfo) == .constant(true)
+            case .group(let when, let inner): when.resolved(listenerInfo) == .constant(true) && isExhaustive(inner[...])
+            }
+        }
+    }
+
+    /// One copy of the route per match that the condition needs, or nil if it cannot be expressed.
+    private func expanded(_ route: ImportedRoute, when: ConditionExpression, allowsNegation: Bool = false)
+        -> [ImportedRoute]?
+    {
+        // An authenticated route must cover the whole prefix, or a later route would serve part of it unauthenticated.
+        let hasAuth = ImportSanitizer.authKeys.contains { route.settings[$0].map { $0 != "off" } ?? false }
+        let matcher = MatchBuilder(
+            rejects: route.deniesRequests || hasAuth && !when.resolved(listenerInfo).hasUnknown,
+            negatesWithRegex: allowsNegation
+        )
+        guard let matches = matcher.matches(when.resolved(listenerInfo)) else { return nil }
+        return matches.enumerated().map { index, match in
+            var one = route
+            one.match = match
+            if kind == .http { one.preserveCaptures() } else { one.settings = Settings() }
+            if index > 0 { one.comments = [] }
+            return one
+        }
+    }
+
+    /// Replaces a route whose condition cannot be expressed with a 501 for every request it might match.
+    private func unserved(_ route: ImportedRoute, when: ConditionExpression, _ requirement: ConditionExpression)
+        -> [ImportedRoute]
+    {
+        guard let origin = route.origin else { return [] }
+        let advice = "its conditions cannot be written as a match; add a route by hand"
+        let response = ImportedRoute.unserved(remarks.add(.unserved, origin.directive, at: origin.position, advice))
+        guard kind == .http else { return [response] }
+        return expanded(response, when: when, allowsNegation: true)
+            ?? expanded(response, when: requirement, allowsNegation: true) ?? [response]
+    }
+}

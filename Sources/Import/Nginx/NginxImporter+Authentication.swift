@@ -1,0 +1,135 @@
+import ApusConfiguration
+
+// Authentication by `auth_basic` and `auth_request`.
+
+extension NginxImporter {
+    /// An Apus authentication setting, or the directive that could not be translated.
+    enum AuthSetting {
+        case key(String, Setting)
+        case unusable(NginxDirective, advice: String)
+    }
+
+    /// Adds the scope's authentication, if any, to the steps.
+    func requiringAuth(_ steps: [RoutingStep], in scope: NginxScope) -> [RoutingStep] {
+        guard case .key(let key, let value)? = authentication(in: scope) else { return steps }
+        let authenticated = requiringAuth(steps, for: key, value)
+        // With `satisfy any`, allowed addresses skip authentication.
+        return satisfiesAny(in: scope)
+            ? [.group(isAllowed(in: scope), steps), .group(.constant(true), authenticated)] : authenticated
+    }
+
+    private func requiringAuth(_ steps: [RoutingStep], for key: String, _ value: Setting) -> [RoutingStep] {
+        steps.map { step in
+            switch step {
+            case .group(let when, let inner): return .group(when, requiringAuth(inner, for: key, value))
+            case .route(let when, var route):
+                if !route.deniesRequests, route.target["redirect"] == nil, route.settings[key] == nil {
+                    route.settings[key] = value
+                }
+                return .route(when, route)
+            }
+        }
+    }
+
+    /// Whether either an allowed address or valid credentials are sufficient.
+    func satisfiesAny(in scope: NginxScope) -> Bool {
+        guard scope.last("satisfy")?.argument == "any", case .key? = authentication(in: scope) else { return false }
+        return isAllowed(in: scope) != .constant(true)
+    }
+
+    /// The scope's authentication, or nil if it requires none.
+    func authentication(in scope: NginxScope) -> AuthSetting? {
+        func inForce(_ name: String) -> NginxDirective? {
+            scope.last(name).flatMap { $0.argument == "off" ? nil : $0 }
+        }
+        let (password, service, token) = (inForce("auth_basic"), inForce("auth_request"), inForce("auth_jwt"))
+        guard let directive = password ?? service ?? token else { return nil }
+        let all = [password, service, token].compactMap { $0 }
+        if all.count > 1 {
+            return .unusable(all[1], advice: "a route supports only one of basic_auth, forward_auth and jwt")
+        }
+        return password.map { basicAuth($0, in: scope) } ?? service.map { self.forwardAuth($0, in: scope) }
+            ?? jwtAuth(directive, in: scope)
+    }
+
+    private func basicAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
+        guard let file = scope.last("auth_basic_user_file")?.argument, !file.isEmpty, !file.contains("$") else {
+            return .unusable(directive, advice: "set basic_auth.users_file")
+        }
+        var settings = Settings()
+        settings["users_file"] = .text(path(file))
+        if !directive.argument.contains("$") { settings["realm"] = .text(directive.argument) }
+        settings["user_header"] = userHeader(in: scope).map { .text($0) }
+        return .key("basic_auth", .mapping(settings))
+    }
+
+    /// Translates `auth_jwt` with a JWKS file or URL.
+    private func jwtAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
+        var settings = Settings()
+        if let file = scope.last("auth_jwt_key_file")?.argument, !file.contains("$") {
+            settings["jwks_file"] = .text(path(file))
+        } else if let request = scope.last("auth_jwt_key_request")?.argument,
+            let pass = scope.levels.joined().last(where: { $0.name == "location" && $0.arguments.last == request })?
+                .block?
+                .last(where: { $0.name == "proxy_pass" }), !pass.argument.contains("$")
+        {
+            settings["jwks_url"] = .text(pass.argument)
+        } else {
+            return .unusable(directive, advice: "set jwt.jwks_file or jwt.jwks_url")
+        }
+        settings["leeway"] = scope.last("auth_jwt_leeway").flatMap { ValueConversion.seconds.value($0.arguments) }
+        if let token = directive.arguments.last(where: { $0.hasPrefix("token=") })?.dropFirst(6) {
+            switch NginxVariable.subject(token.filter { !"${}".contains($0) }) {
+            case .cookie(let name): settings["cookie"] = .text(name)
+            case .query(let name): settings["query"] = .text(name)
+            default: return .unusable(directive, advice: "the token must be in Authorization, a cookie or the query")
+            }
+        }
+        // Headers that carry JWT claims.
+        for header in scope.all("proxy_set_header") where header.arguments.count == 2 {
+            guard let name = header.arguments[1].wholeMatch(of: #/\$\{?jwt_claim_(\w+)\}?/#)?.output.1 else { continue }
+            settings[["claim_headers", header.argument]] = .text(String(name))
+        }
+        return .key("jwt", .mapping(settings))
+    }
+
+    private func forwardAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
+        let locations = scope.levels.joined().filter { $0.name == "location" }
+        let exact = locations.last { $0.arguments.last == directive.argument }
+        let location = exact ?? scope.location(for: directive.argument)?.directive
+        // The location may fall back to a named location.
+        let name = location?.block?.last { $0.name == "try_files" }?.arguments.last
+        let next = name.flatMap { name in locations.last { $0.argument == name } }
+        guard
+            let pass = (location?.block ?? []).last(where: { $0.name == "proxy_pass" })
+                ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !hasPath(pass),
+            let target = NginxTarget(pass.argument, isGRPC: false), target.path?.contains("$") != true,
+            let pool = pool(for: target, in: scope)
+        else { return .unusable(directive, advice: "set forward_auth.pool to the auth service") }
+        var settings = Settings()
+        settings["pool"] = .text(pool)
+        settings["path"] = .text(target.path ?? directive.argument)
+        let headers = scope.all("auth_request_set").compactMap {
+            NginxTemplate.authResponseHeader($0).map { Setting.text($0) }
+        }
+        if !headers.isEmpty { settings["copy_headers"] = .list(headers) }
+        settings["login_url"] = loginURL(in: scope, locations).map { .text($0) }
+        return .key("forward_auth", .mapping(settings))
+    }
+
+    /// Whether a `proxy_pass` has a URI, which replaces the matched part of the path.
+    private func hasPath(_ pass: NginxDirective) -> Bool {
+        !(NginxTarget(pass.argument, isGRPC: false)?.path ?? "").isEmpty
+    }
+
+    /// The login URL for a 401 from the auth service: the error page, or the target of its named location.
+    private func loginURL(in scope: NginxScope, _ locations: [NginxDirective]) -> String? {
+        guard let page = scope.all("error_page").last(where: { $0.arguments.contains("401") })?.arguments.last else {
+            return nil
+        }
+        let named = locations.last { $0.arguments.last == page }?.block?.last { $0.name == "return" }?.arguments.last
+        let target = (page.hasPrefix("@") ? named ?? "" : page).prefix { $0 != "?" }
+        let isURL = ["/", "http://", "https://"].contains { target.hasPrefix($0) }
+        return isURL && !target.contains("$") ? String(target) : nil
+    }
+}

@@ -1,0 +1,128 @@
+import ApusConfiguration
+
+// Imports `if` blocks.
+
+extension NginxImporter {
+    /// The steps for an `if`.
+    ///
+    /// Variables that it sets are added to the scope.
+    ///
+    /// `rest`: The following directives, which also run for requests whose settings the `if` merely changes.
+    func conditional(
+        _ directive: NginxDirective,
+        before rest: [NginxDirective],
+        in scope: inout NginxScope,
+        location: NginxLocation?
+    ) -> [RoutingStep] {
+        if let steps = steps(forMissingFiles: directive, in: scope, location: location) { return steps }
+        let block = directive.block ?? []
+        let when = fileTest(directive, in: scope) ?? NginxCondition.expression(directive, in: scope)
+        var inner = scope.entering(block)
+        let comments = reportDirectives(block)
+        let outerGroups = scope.groups
+        if let found = NginxCondition.groups(of: directive, in: scope) {
+            inner.groups = found.groups
+            if let expression = NginxCondition.words(of: directive)?.last {
+                inner.define(groupsOf: expression, in: found.key)
+            }
+        }
+        scope.groups = inner.groups
+        for set in block where set.name == "set" { scope.set(set, when: when) }
+        scope.groups = outerGroups
+        var steps = rewritePhase(block, in: &inner, location: location)
+        if !steps.isOver, Self.affectsHandler(block) {
+            // The location's handler also serves these requests, with the settings of the `if`.
+            let own = Self.hasHandler(block) ? block : location?.directive.block ?? block
+            let isOn = block.contains { $0.name == "break" }
+            let later = rewritePhase(isOn ? [] : rest, in: &inner, location: location)
+            steps.steps += later.steps
+            if !later.isOver { steps.steps += content(of: own, in: inner, location: location) }
+        }
+        guard !steps.steps.isEmpty else { return [] }
+        let restricts = steps.steps.contains {
+            if case .route(_, let route) = $0 { route.deniesRequests } else { false }
+        }
+        guard when.hasUnknown else { return [.group(when, Self.commented(steps.steps, comments))] }
+        // The condition is unsupported, so the matching requests are unknown.
+        let advice = "add a route with a match for it"
+        let comment = remarks.add(restricts ? .refused : .unserved, directive.text, at: directive.position, advice)
+        let responses =
+            restricts ? Self.commented(steps.steps, [comment]) : [.route(.constant(true), .unserved(comment))]
+        return [.group(when, responses)]
+    }
+
+    /// Whether a block has a directive that serves requests.
+    static func hasHandler(_ block: [NginxDirective]) -> Bool { block.contains { handlers.contains($0.name) } }
+
+    /// Content handler directives.
+    static let handlers: Set = [
+        "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "empty_gif",
+        "random_index", "dav_methods", "image_filter", "perl", "js_content", "content_by_lua_block",
+        "content_by_lua_file", "stub_status", "api", "status",
+    ]
+
+    /// Whether an `if` contains more than rewrite-phase directives.
+    private static func affectsHandler(_ block: [NginxDirective]) -> Bool {
+        let others: Set = ["set", "break", "return", "rewrite", "if", "access_log", "error_log", "root", "limit_rate"]
+        return block.contains { directive in
+            guard !others.contains(directive.name) else { return false }
+            return switch NginxDirectiveTable.rule(for: directive.name)?.resolved(for: directive.arguments) {
+            case .handled, .key, .refused: true
+            default: false
+            }
+        }
+    }
+
+    /// Expressions that refer to the requested file.
+    private static let requestedFile: Set = [
+        "$request_filename", "$document_root$uri", "$document_root/$uri", "$document_root$request_uri",
+    ]
+
+    /// Translates an `if` that tests for a missing file as if it were `try_files`.
+    ///
+    /// Returns nil for other conditions.
+    private func steps(forMissingFiles directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
+        -> [RoutingStep]?
+    {
+        let hasLocations = scope.server.levels.last?.contains { $0.name == "location" } ?? false
+        guard let words = NginxCondition.words(of: directive), words.count == 2, ["!-e", "!-f"].contains(words[0]),
+            Self.requestedFile.contains(words[1]), location != nil || !hasLocations
+        else { return nil }
+        let block = directive.block ?? []
+        let tryPaths = words[0] == "!-e" ? ["$uri", "$uri/"] : ["$uri"]
+        func tried(_ last: String) -> NginxScope {
+            scope.entering([
+                NginxDirective(name: "try_files", arguments: tryPaths + [last], position: directive.position)
+            ])
+        }
+        if Self.hasHandler(block) {
+            let next = content(of: block, in: scope.entering(block), location: location)
+            return files(in: tried("@next"), location: location, next: next)
+        }
+        guard let rewrite = block.first(where: { $0.name == "rewrite" }), rewrite.arguments.count > 1,
+            !["redirect", "permanent"].contains(rewrite.arguments.last)
+        else { return nil }
+        let page = rewrite.arguments[1].prefix { $0 != "?" }
+        return page.hasPrefix("/") && !page.contains("$") ? files(in: tried(String(page)), location: location) : nil
+    }
+
+    /// Evaluates a file test such as `-f`.
+    ///
+    /// Returns nil for other conditions.
+    private func fileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
+        guard let words = NginxCondition.words(of: directive), words.count == 2, words[0].contains(#/^!?-[fdex]$/#)
+        else {
+            return nil
+        }
+        let root = scope.last("root").map { path($0.argument) } ?? ""
+        let file = scope.singleValue(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
+        let dependsOnRequest = file.contains("$")
+        let advice =
+            dependsOnRequest
+            ? "file tests are not supported: the file is assumed to be missing"
+            : "the file is tested only at import: add a route for when it exists"
+        remarks.add(.changed, directive.text, at: directive.position, advice)
+        let exists = !dependsOnRequest && (try? environment.bytes(of: file)) != nil
+        return .constant(exists != words[0].hasPrefix("!"))
+    }
+}

@@ -1,0 +1,216 @@
+import ApusConfiguration
+
+// Imports `upstream` blocks and inline backend addresses.
+
+extension NginxImporter {
+    /// Reads an `upstream`.
+    func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
+        let name = NameSanitizer.unique(upstream.argument, taken: site.pools.map(\.name))
+        upstreams[upstream.argument] = name
+        let block = upstream.block ?? []
+        let index = site.pool(named: name)
+        let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstream[$0] }
+        var pool = site.pools[index]
+        pool.comments = reportDirectives(block, in: table)
+        pool.settings = keys(of: .pool, in: NginxScope(levels: [block]), table: table)
+        if let hash = block.last(where: { $0.name == "hash" }) { readHash(hash, outer, &pool) }
+        if let sticky = block.last(where: { $0.name == "sticky" }) { readSticky(sticky, &pool) }
+        var backends: [Setting] = []
+        for server in block where server.name == "server" {
+            guard let backend = backend(server, &pool) else { continue }
+            let address = backend.text ?? backend.settings["address"]?.text
+            if let duplicate = backends.firstIndex(where: { ($0.text ?? $0.settings["address"]?.text) == address }) {
+                let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
+                var both = backends[duplicate].settings
+                both["address"] = address.map { .text($0) }
+                both["weight"] = .text("\(min(weights[0] + weights[1], 256))")
+                backends[duplicate] = .mapping(both)
+            } else {
+                backends.append(backend)
+            }
+        }
+        if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
+        site.pools[index] = pool
+    }
+
+    private func backend(_ server: NginxDirective, _ pool: inout ImportedConfig.Pool) -> Setting? {
+        var settings = Settings()
+        var address = NginxTarget.address(server.argument, port: 80)
+        for option in server.arguments.dropFirst() {
+            let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
+            let (name, value) = (parts[0], parts.count > 1 ? parts[1] : "")
+            switch name {
+            case "weight": settings["weight"] = .text("\(min(Int(value) ?? 1, 256))")
+            case "max_conns": if value != "0" { settings["max_connections"] = .text(value) }
+            case "backup": settings["backup"] = "true"
+            case "down", "drain": settings["weight"] = "0"
+            case "max_fails" where value == "0": pool.settings["passive_health"] = "off"
+            case "max_fails":
+                if pool.settings["passive_health"]?.text == nil {
+                    pool.settings["passive_health.consecutive_failures"] = .text(value)
+                }
+            case "fail_timeout":
+                if pool.settings["passive_health"]?.text == nil {
+                    let time = ValueConversion.seconds.value([value])
+                    pool.settings["passive_health.base_ejection"] = time
+                    pool.settings["passive_health.max_ejection"] = time
+                }
+            case "slow_start":
+                remarks.add(
+                    .missing,
+                    server.text,
+                    at: server.position,
+                    "slow_start needs a health_check; set both for the pool"
+                )
+            case "service": address = "_\(value)._tcp.\(server.argument)"
+            case "resolve", "route": break
+            default:
+                remarks.add(.missing, "\(name) of \(server.text)", at: server.position, "has no known equivalent")
+            }
+        }
+        if address.hasPrefix("_") { return ["srv": .text(address)] }
+        if settings.isEmpty { return .text(address) }
+        settings.entries.insert(.init(key: "address", value: .text(address)), at: 0)
+        return .mapping(settings)
+    }
+
+    private func readHash(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
+        let isConsistent = hash.arguments.contains("consistent")
+        let subject = NginxVariable.subject(String(hash.argument.filter { !"${}".contains($0) }))
+        pool.settings["algorithm"] = subject == .client && !isConsistent ? "ip_hash" : "consistent_hash"
+        switch subject {
+        case .client: break
+        case .path: pool.settings["hash_key"] = "path"
+        case .header(let name): pool.settings["hash_key.header"] = .text(name)
+        case .cookie(let name): pool.settings["hash_key.cookie"] = .text(name)
+        default:
+            if let key = NginxTemplate(scope: scope).key(hash.argument) {
+                pool.settings["hash_key"] = .text(key)
+                return
+            }
+            pool.comments.append(
+                remarks.add(.changed, hash.text, at: hash.position, "the client IP is used as the key instead")
+            )
+        }
+    }
+
+    private func readSticky(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
+        guard sticky.argument == "cookie", sticky.arguments.count > 1 else {
+            let advice = "set sticky.app_cookie to the name of the application's cookie"
+            pool.comments.append(remarks.add(.missing, sticky.text, at: sticky.position, advice))
+            return
+        }
+        pool.settings["sticky.cookie.name"] = .text(sticky.arguments[1])
+        for option in sticky.arguments.dropFirst(2) {
+            let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
+            switch parts[0] {
+            case "expires":
+                pool.settings["sticky.cookie.ttl"] = parts.last.flatMap { ValueConversion.seconds.value([$0]) }
+            case "domain":
+                pool.settings["sticky.cookie.domain"] = parts.last.map { .text(String($0.drop { $0 == "." })) }
+            case "path": pool.settings["sticky.cookie.path"] = parts.last.map { .text($0) }
+            case "samesite": pool.settings["sticky.cookie.same_site"] = parts.last.map { .text($0.lowercased()) }
+            default: break
+            }
+        }
+    }
+
+    /// The pool for a target: the upstream of that name, or a new pool.
+    ///
+    /// Nil if the target has no address.
+    func pool(for target: NginxTarget, in scope: NginxScope) -> String? {
+        let kind = (target.isSecure ? "s" : "") + (target.isGRPC ? "c" : "")
+        let key = target.authority + "|" + kind
+        if let name = targets[key] { return name }
+        let upstream = upstreams[target.authority]
+        let isTaken = upstream.map { name in targets.values.contains(name) } ?? false
+        var pool = ImportedConfig.Pool(name: upstream ?? name(for: target))
+        if let upstream, let own = site.pools.first(where: { $0.name == upstream }) { pool = own }
+        // Backends that are reached in two ways, such as with TLS and without, need two pools.
+        if upstream == nil || isTaken { pool.name = NameSanitizer.unique(pool.name, taken: site.pools.map(\.name)) }
+        if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
+        pool.settings.fill(from: keys(of: .pool, in: scope))
+        site.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
+        if mayHaveMultipleBackends(pool), pool.settings["passive_health"]?.text == nil {
+            let wait: Setting = "10s"
+            site.addDefaults(
+                [
+                    "passive_health.consecutive_failures": "1", "passive_health.base_ejection": wait,
+                    "passive_health.max_ejection": wait,
+                ],
+                to: &pool.settings
+            )
+            let reasons = (scope.last("proxy_next_upstream")?.arguments ?? []).compactMap { reason in
+                reason.hasPrefix("http_5") ? Setting.text(String(reason.dropFirst(5))) : nil
+            }
+            pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
+        }
+        if target.isGRPC { pool.settings["protocol"] = "h2" }
+        if target.isSecure { pool.settings["tls"] = .mapping(tls(in: scope, target: target)) }
+        readHealthCheck(in: scope, &pool)
+        site.pools[site.pool(named: pool.name)] = pool
+        targets[key] = pool.name
+        return pool.name
+    }
+
+    /// Whether a pool has, or may get, more than one backend.
+    func mayHaveMultipleBackends(_ pool: ImportedConfig.Pool) -> Bool {
+        guard let backends = pool.settings["backends"]?.elements, backends.count == 1 else { return true }
+        guard let address = backends[0].text ?? backends[0].settings["address"]?.text else { return true }
+        // A name may have several addresses.
+        return !address.hasPrefix("unix:") && !address.hasPrefix("localhost:") && address.contains(#/^[a-zA-Z_$]/#)
+    }
+
+    private func name(for target: NginxTarget) -> String {
+        if target.authority.hasPrefix("unix:") {
+            return target.authority.split(separator: "/").last.map(String.init) ?? "local"
+        }
+        if target.authority.hasPrefix("${env:") { return "backend" }
+        let parts = target.authority.split(separator: ":")
+        guard let host = parts.first, !["127.0.0.1", "localhost"].contains(host) else {
+            return "local-\(parts.dropFirst().first ?? "80")"
+        }
+        return String(host)
+    }
+
+    private func tls(in scope: NginxScope, target: NginxTarget) -> Settings {
+        var tls = Settings()
+        let kind = target.isGRPC ? "grpc_ssl_" : "proxy_ssl_"
+        // nginx does not verify backend certificates by default.
+        if !scope.isOn(kind + "verify") {
+            tls["verify"] = "false"
+        } else {
+            tls["ca"] = scope.last(kind + "trusted_certificate").map { .text($0.argument) }
+            if tls["ca"] != nil { tls["verify_depth"] = .text(scope.last(kind + "verify_depth")?.argument ?? "1") }
+        }
+        let name =
+            scope.last(kind + "name")?.argument ?? (upstreams[target.authority] == nil ? nil : target.authority)
+        if let name, ["$host", "$http_host", "$ssl_server_name"].contains(name) {
+            tls["server_name"] = "${host}"
+        } else if let name, !name.contains("$"), name.contains(".") {
+            tls["server_name"] = .text(name)
+        }
+        if scope.last(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
+        tls["certificate"] = scope.last(kind + "certificate").map { .text($0.argument) }
+        tls["key"] = scope.last(kind + "certificate_key").map { .text($0.argument) }
+        return tls
+    }
+
+    /// Imports the `health_check` directive of NGINX Plus.
+    private func readHealthCheck(in scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
+        guard let check = scope.last("health_check"), pool.settings["health_check"] == nil else { return }
+        var settings = Settings(entries: [.init(key: "path", value: "/")])
+        let keys = ["fails": "unhealthy_threshold", "passes": "healthy_threshold", "port": "port", "uri": "path"]
+        for option in check.arguments {
+            let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
+            guard parts.count == 2 else { continue }
+            if parts[0] == "interval" { settings["interval"] = ValueConversion.seconds.value([parts[1]]) }
+            if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
+            if parts[0] == "match" {
+                remarks.add(.missing, check.text, at: check.position, "set health_check.expected_statuses and expect")
+            }
+        }
+        settings["expected_statuses"] = "200-399"
+        pool.settings["health_check"] = .mapping(settings)
+    }
+}

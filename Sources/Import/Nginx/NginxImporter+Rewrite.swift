@@ -1,0 +1,199 @@
+import ApusConfiguration
+
+// Imports `rewrite` as redirects and path rewrites.
+
+extension NginxImporter {
+    /// The steps of a `rewrite` in a server or a location.
+    func rewritten(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
+        let words = directive.arguments
+        guard words.count >= 2 else { return [] }
+        let flag = words.count > 2 ? words[2] : ""
+        var rewrite = SimplifiedRewrite(words[0], words[1])
+        var inner = scope
+        inner.groups = .path(rewrite.expression)
+        func unserved(_ advice: String) -> ImportedRoute {
+            .unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
+        }
+        let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
+        if isRedirect {
+            // A route for /path/ also matches /path, which may have its own location.
+            if let old = rewrite.replacedPrefix, scope.location(for: old)?.text == old {
+                rewrite.prefix = nil
+                rewrite.condition = .condition(.path, [Pattern(kind: .regexSearch, text: words[0])])
+            }
+            let status = flag == "permanent" ? 301 : 302
+            guard var route = NginxTemplate(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
+            else { return [.route(rewrite.condition, unserved("unsupported variable"))] }
+            (route.settings, route.origin) = (responseHeaders(in: scope, status: status), directive.origin)
+            route.captures.groups = rewrite.expression
+            // A prefix replacement needs no capture group.
+            if rewrite.prefix != nil, let path = route.target["redirect.path"]?.text,
+                path.hasSuffix("/${1}") || path == "${1}"
+            {
+                route.target["redirect.path"] = nil
+                let prefix = path.dropLast(path == "${1}" ? 4 : 5)
+                route.target["redirect.path_prefix"] = prefix.isEmpty ? "/" : .text(String(prefix))
+                route.captures.prefix = rewrite.replacedPrefix
+            }
+            return [.route(rewrite.condition, route)]
+        }
+        guard let target = NginxTemplate(scope: inner).template(rewrite.target),
+            let steps = stepsAfterRewrite(directive, rewrite, target, in: scope, location: location)
+        else { return [.route(rewrite.condition, unserved("add a route with rewrite.path"))] }
+        let changed = steps.map { step in
+            rewriting(step, rewrite, target) { unserved("nginx returns 500 here: use root instead of alias") }
+        }
+        return [.group(rewrite.condition, changed)]
+    }
+
+    /// The steps that serve a request after its path is rewritten.
+    private func stepsAfterRewrite(
+        _ directive: NginxDirective,
+        _ rewrite: SimplifiedRewrite,
+        _ target: String,
+        in scope: NginxScope,
+        location: NginxLocation?
+    ) -> [RoutingStep]? {
+        guard redirectDepth < Self.maxRedirectDepth else { return nil }
+        redirectDepth += 1
+        defer { redirectDepth -= 1 }
+        let block = scope.levels.last ?? []
+        let flag = directive.arguments.count > 2 ? directive.arguments[2] : ""
+        // Without a flag, the location search restarts after the last directive, unless a `break` follows.
+        let rest = block.drop { $0 != directive }
+        let stays = flag == "break" || flag.isEmpty && rest.contains { $0.name == "break" }
+        if stays, let location {
+            let own = Self.hasHandler(block) ? block : location.directive.block ?? []
+            return content(of: own, in: scope, location: nil)
+        }
+        // Search the server's locations again with the new path.
+        guard scope.levels.count > 1 else { return nil }
+        let outer = NginxScope(levels: Array(scope.levels.prefix(2)), generatedMaps: scope.generatedMaps)
+        let search = LocationSearch(directive: directive, rewrite: rewrite, target: target, origin: location)
+        guard let found = locations(for: search, in: outer) else { return nil }
+        if found.isOver { return found.steps }
+        return found.steps + content(of: scope.levels[1], in: scope.server, location: nil)
+    }
+
+    /// A search for the location that matches a rewritten path.
+    private struct LocationSearch {
+        var directive: NginxDirective
+        var rewrite: SimplifiedRewrite
+        /// The new path with Apus variables.
+        var target: String
+        /// The location that has the `rewrite`.
+        var origin: NginxLocation?
+
+        /// The literal prefix of the rewritten path.
+        var literalPrefix: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
+        /// Whether the rewritten path depends on the request.
+        var varies: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
+    }
+
+    /// The steps of the locations that the rewritten path may match, and whether they handle every request.
+    ///
+    /// Returns nil if a location that matches all such paths cannot be translated.
+    private func locations(for search: LocationSearch, in scope: NginxScope) -> (steps: [RoutingStep], isOver: Bool)? {
+        var steps: [RoutingStep] = []
+        let literalPrefix = search.literalPrefix
+        for next in NginxLocation.ordered(scope.levels.last ?? []) {
+            let matchesAll = (next.isPrefix || !search.varies) && next.accepts(String(literalPrefix))
+            let mayMatchSome =
+                next.kind == .regex ? literalPrefix.mayMatch(next.text) : next.text.hasPrefix(literalPrefix)
+            guard matchesAll || search.varies && mayMatchSome else { continue }
+            let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
+            if matchesAll { return own.map { (steps + $0, true) } }
+            func unserved() -> [RoutingStep] {
+                let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"
+                let comment = remarks.add(.unserved, search.directive.text, at: search.directive.position, advice)
+                return [.route(.constant(true), .unserved(comment))]
+            }
+            steps.append(.group(condition(of: next, for: search), own ?? unserved()))
+        }
+        return (steps, false)
+    }
+
+    /// A condition that the rewritten path, computed by a generated map, matches the location.
+    private func condition(of location: NginxLocation, for search: LocationSearch) -> ConditionExpression {
+        guard case .condition(let condition) = location.condition else { return location.condition }
+        let target = String(search.target.prefix { $0 != "?" })
+        let path = generatedMaps.name(
+            of: "${path}",
+            matching: "^(?:\(search.rewrite.expression))$",
+            target,
+            as: "new-path"
+        )
+        return .condition(.map(path), condition.patterns)
+    }
+
+    /// A location's steps for rewritten requests, or nil if they cannot be translated.
+    private func steps(of next: NginxLocation, for search: LocationSearch, in scope: NginxScope) -> [RoutingStep]? {
+        guard let inner = locations(for: search, in: scope) else { return nil }
+        if inner.isOver { return inner.steps }
+        let serving = next.directive.block ?? []
+        // Assume that the rewrite does not match again in its own location.
+        if next.directive != search.origin?.directive {
+            // A second rewrite cannot be expressed in terms of the original path.
+            if serving.contains(where: { $0.name == "rewrite" && search.literalPrefix.mayMatch($0.argument) }) {
+                return nil
+            }
+            if serving.contains(where: { $0.name == "return" }) {
+                var scope = scope
+                let own = rewritePhase(serving, in: &scope, location: next)
+                return inner.steps + own.steps + (own.isOver ? [] : content(of: serving, in: scope, location: next))
+            }
+        }
+        return inner.steps + content(of: serving, in: scope, location: next)
+    }
+
+    /// Applies the rewrite to a step.
+    ///
+    /// `unserved` replaces static file routes that cannot use the new path.
+    private func rewriting(
+        _ step: RoutingStep,
+        _ rewrite: SimplifiedRewrite,
+        _ target: String,
+        unserved: () -> ImportedRoute
+    ) -> RoutingStep {
+        switch step {
+        case .group(let when, let inner):
+            return .group(when, inner.map { rewriting($0, rewrite, target, unserved: unserved) })
+        case .route(let when, var route):
+            guard route.isProxied || route.target["files"] != nil else { return step }
+            var target = target
+            let isElsewhere = route.target["files"] != nil && route.changesPath
+            if isElsewhere {
+                // A root with variables is prepended to the path. With `alias`, nginx finds no file after a rewrite.
+                guard let own = route.settings["rewrite.path"]?.text, own.hasSuffix("${path}") else {
+                    return .route(when, unserved())
+                }
+                target = own.dropLast("${path}".count) + target
+            }
+            if let prefix = rewrite.prefix, !isElsewhere {
+                (route.settings["rewrite.path"], route.settings["rewrite.path_prefix"]) = (nil, .text(prefix))
+                route.captures.prefix = rewrite.replacedPrefix
+            } else {
+                route.settings["rewrite.path_prefix"] = nil
+                let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
+                route.settings["rewrite.path"] = .text(String(parts[0]))
+                route.captures.groups = rewrite.expression
+                // The original query is appended, unless the target ends with `?`.
+                if parts.count == 2 {
+                    let query = String(parts[1])
+                    let own = query.hasSuffix("?") || query.isEmpty ? String(query.dropLast()) : "\(query)&${query}"
+                    route.settings["rewrite.query"] = .text(own)
+                }
+            }
+            return .route(when, route)
+        }
+    }
+}
+
+extension Substring {
+    /// Whether a regex may match a path that starts with this prefix.
+    fileprivate func mayMatch(_ expression: String) -> Bool {
+        guard let start = expression.prefixMatch(of: #/\^([A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1.lowercased()
+        else { return true }
+        return expression.contains("|") || start.hasPrefix(lowercased()) || lowercased().hasPrefix(start)
+    }
+}

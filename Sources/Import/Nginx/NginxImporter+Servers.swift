@@ -1,0 +1,239 @@
+import ApusConfiguration
+
+// Merges servers that share an address into one listener with routes by host.
+
+extension NginxImporter {
+    /// A server with one of its addresses.
+    private struct Entry {
+        var server: NginxDirective
+        var listen: NginxListen
+        var steps: [RoutingStep]
+    }
+
+    /// Reads all `server`s.
+    func readServers(_ servers: [NginxDirective], _ scope: NginxScope) {
+        var addresses: [String] = []
+        var entries: [String: [Entry]] = [:]
+        for server in servers { reportInternalRedirects(server) }
+        for server in servers {
+            let steps = steps(ofServer: server, in: scope)
+            for listen in Self.listens(server) {
+                if entries[listen.address] == nil { addresses.append(listen.address) }
+                entries[listen.address, default: []].append(Entry(server: server, listen: listen, steps: steps))
+            }
+        }
+        for address in addresses {
+            // [::] stands for the addresses of IPv4, too.
+            let both = "[::]:" + address.dropFirst("0.0.0.0:".count)
+            if address.hasPrefix("0.0.0.0:"), let others = entries[both] {
+                let own = entries.removeValue(forKey: address) ?? []
+                let positions = Set(own.map(\.server.position))
+                if positions != Set(others.map(\.server.position)), let first = others.first?.server {
+                    let advice = "servers on \(address) and \(both) are merged: separate them with match.client"
+                    remarks.add(.changed, "listen", at: first.position, advice)
+                }
+                entries[both] = own + others.filter { !positions.contains($0.server.position) }
+            }
+        }
+        for address in addresses {
+            if let entries = entries[address] { site.listeners.append(listener(at: address, entries, scope)) }
+        }
+    }
+
+    static func listens(_ server: NginxDirective) -> [NginxListen] {
+        let block = server.block ?? []
+        let listens = block.filter { $0.name == "listen" }.map { directive in
+            var listen = NginxListen(directive)
+            if block.contains(where: { $0.name == "ssl" && $0.argument == "on" }) { listen.isSecure = true }
+            return listen
+        }
+        return listens.isEmpty ? [NginxListen()] : listens
+    }
+
+    private func listener(at address: String, _ entries: [Entry], _ scope: NginxScope) -> ImportedConfig.Listener {
+        let main = entries.firstIndex { $0.listen.isDefault } ?? 0
+        let entries =
+            entries.contains(where: \.listen.isSecure)
+            ? withClientCertificateChecks(entries, main: main, scope) : entries
+        let listen = entries[main].listen
+        let name = NameSanitizer.unique(listen.name, taken: site.listeners.map(\.name))
+        var listener = ImportedConfig.Listener(name: name, address: address)
+        listener.acceptsIPv4 = entries.contains(where: \.listen.acceptsIPv4)
+        let isSecure = entries.contains(where: \.listen.isSecure)
+        if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
+        let inner = scope.entering(entries[main].server.block ?? [])
+        listener.settings.fill(from: keys(of: .listener, in: inner))
+        readTrustedProxies(
+            of: &listener,
+            in: inner,
+            usesProxyProtocol: entries.contains(where: \.listen.usesProxyProtocol)
+        )
+        if isSecure { listener.settings["tls"] = .mapping(tls([entries[main]] + entries, scope)) }
+        let directives = entries.flatMap { $0.server.descendants } + scope.levels.joined()
+        if let port = listen.port, ![80, 443].contains(port),
+            directives.contains(where: { $0.arguments == ["Host", "$host"] })
+        {
+            listener.comments.append("Backends get the Host header with its port, which $host leaves out.")
+        }
+        let others = entries.enumerated().filter { $0.offset != main }.map(\.element)
+        let ordered = others.enumerated().sorted { one, other in
+            let ranks = [one, other].map { Self.rank(of: $0.element.server) }
+            return ranks[0] != ranks[1] ? ranks[0] < ranks[1] : one.offset < other.offset
+        }
+        var steps = ordered.compactMap { _, entry in
+            Self.hosts(of: entry.server).map { RoutingStep.group($0, entry.steps) }
+        }
+        steps.append(.group(.constant(true), entries[main].steps))
+        let assembly = RouteAssembler(listenerInfo: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
+        listener.routes = assembly.routes(of: steps)
+        return listener
+    }
+
+    /// Reports `internal` locations that are reached through X-Accel-Redirect.
+    private func reportInternalRedirects(_ server: NginxDirective) {
+        let all = server.descendants
+        let users = ["error_page", "auth_request", "mirror", "auth_jwt_key_request", "try_files"]
+        let pages = all.filter { users.contains($0.name) }.compactMap(\.arguments.last)
+        for location in all where location.name == "location" {
+            let text = location.arguments.last ?? ""
+            guard !pages.contains(where: { $0.hasPrefix(text) }) else { continue }
+            guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
+            let advice =
+                "responses with X-Accel-Redirect become 501; let the backend send the file itself"
+            remarks.add(.unserved, location.text, at: mark.position, advice)
+            site.hasInternalRedirects = true
+        }
+    }
+
+    // MARK: Hosts
+
+    /// The host condition from `server_name`, or nil if the server has no name.
+    static func hosts(of server: NginxDirective) -> ConditionExpression? {
+        let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
+        let patterns = names.flatMap { name -> [Pattern] in
+            if name.isEmpty || name == "_" || name.hasPrefix("$") { return [] }
+            if name.hasPrefix("~") {
+                return [Pattern(kind: .regexSearch, text: String(name.dropFirst()), ignoresCase: true)]
+            }
+            if name.hasPrefix("*.") { return [Pattern(kind: .suffix, text: String(name.dropFirst()))] }
+            if name.hasPrefix(".") { return [.exact(String(name.dropFirst())), Pattern(kind: .suffix, text: name)] }
+            if name.hasSuffix(".*") { return [Pattern(kind: .prefix, text: String(name.dropLast()))] }
+            return [.exact(name)]
+        }
+        return patterns.isEmpty ? nil : .condition(.host, patterns)
+    }
+
+    /// Exact names precede wildcards, and longer wildcards precede shorter ones.
+    private static func rank(of server: NginxDirective) -> Int {
+        let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
+        if names.contains(where: { $0.hasPrefix("~") }) { return 2_000 }
+        return names.filter { $0.hasPrefix("*") || $0.hasPrefix(".") || $0.hasSuffix("*") }.map { 1_000 - $0.count }
+            .max() ?? 0
+    }
+
+    // MARK: Clients
+
+    /// Imports the proxies that are trusted to supply the client IP.
+    private func readTrustedProxies(
+        of listener: inout ImportedConfig.Listener,
+        in scope: NginxScope,
+        usesProxyProtocol: Bool
+    ) {
+        let networks = scope.all("set_real_ip_from").map { directive in
+            Setting.text(directive.argument == "unix:" ? "unix" : CIDRNotation.normalized(directive.argument))
+        }
+        let headerName = scope.last("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
+        if usesProxyProtocol {
+            let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
+            listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
+            if networks.isEmpty {
+                listener.comments.append("accept_proxy: list your downstream proxies here; nginx needed no such list.")
+            }
+        } else if !networks.isEmpty {
+            listener.settings["trusted_proxies"] = .list(networks)
+            if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
+            if !["x-real-ip", "x-forwarded-for"].contains(headerName), let header = scope.last("real_ip_header") {
+                let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
+                listener.comments.append(remarks.add(.missing, header.text, at: header.position, advice))
+            }
+        }
+    }
+
+    /// A server's client certificate settings.
+    private struct ClientVerification {
+        var directive: NginxDirective
+        var ca: String
+        var crl: String?
+        var depth: String
+        var isRequired: Bool { directive.argument == "on" }
+    }
+
+    private func verification(of entry: Entry, _ scope: NginxScope) -> ClientVerification? {
+        let inner = scope.entering(entry.server.block ?? [])
+        guard let directive = inner.last("ssl_verify_client"), directive.argument != "off",
+            let authority = inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate")
+        else { return nil }
+        let crl = inner.last("ssl_crl").map { path($0.argument) }
+        let depth = inner.last("ssl_verify_depth")?.argument ?? "1"
+        return ClientVerification(directive: directive, ca: path(authority.argument), crl: crl, depth: depth)
+    }
+
+    /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.
+    private func withClientCertificateChecks(_ entries: [Entry], main: Int, _ scope: NginxScope) -> [Entry] {
+        let all = entries.map { verification(of: $0, scope) }
+        guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
+        return zip(entries, all).map { entry, own in
+            guard let own else { return entry }
+            var entry = entry
+            if own.ca != first.ca || own.crl != first.crl || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
+                let advice = "a listener has one client CA, CRL and depth: give this server a separate address"
+                let comment = remarks.add(.refused, own.directive.text, at: own.directive.position, advice)
+                entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
+            } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
+                entry.steps.insert(generatedMaps.requireClientCertificate(status: 400), at: 0)
+            }
+            return entry
+        }
+    }
+
+    private func tls(_ entries: [Entry], _ scope: NginxScope) -> Settings {
+        var tls = Settings()
+        var certificates: [Setting] = []
+        let clients = entries.map { verification(of: $0, scope) }
+        for entry in entries {
+            for pair in self.certificates(in: scope.entering(entry.server.block ?? []))
+            where !certificates.contains(pair) {
+                certificates.append(pair)
+            }
+        }
+        tls["certificates"] = .list(certificates)
+        let protocols = scope.entering(entries[0].server.block ?? []).last("ssl_protocols")?.arguments
+        if protocols == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
+        let rejects = entries.contains { entry in
+            entry.server.block?.contains { $0.name == "ssl_reject_handshake" && $0.argument == "on" } ?? false
+        }
+        if rejects { tls["strict_sni"] = "true" }
+        if let client = clients.lazy.compactMap({ $0 }).first {
+            tls["client_certificates.ca"] = .text(client.ca)
+            tls["client_certificates.crl"] = client.crl.map { .text($0) }
+            tls["client_certificates.verify_depth"] = .text(client.depth)
+            // Where some servers of an address ask for no certificate, the listener cannot require one.
+            if clients.contains(where: { $0?.isRequired != true }) {
+                tls["client_certificates.mode"] = "optional"
+            }
+        }
+        return tls
+    }
+
+    /// The certificates of a server, each with its key.
+    func certificates(in scope: NginxScope) -> [Setting] {
+        let keys = scope.all("ssl_certificate_key")
+        return scope.all("ssl_certificate").enumerated().map { index, certificate in
+            let key = keys.indices.contains(index) ? keys[index].argument : certificate.argument
+            return ["certificate": .text(path(certificate.argument)), "key": .text(path(key))]
+        }
+    }
+
+    /// Resolves a relative path against the first input file's directory.
+    func path(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : directory + path }
+}

@@ -1,0 +1,232 @@
+import ApusConfiguration
+
+/// Imports nginx configuration files.
+final class NginxImporter {
+    let environment: any ConfigurationEnvironment
+    let remarks: RemarkCollector
+    /// The configuration imported so far.
+    var site = ImportedConfig()
+    /// Pool names by upstream name.
+    var upstreams: [String: String] = [:]
+    /// Maps generated for templates and conditions.
+    let generatedMaps = GeneratedMaps()
+    /// Pools by the host and the protocol that a `proxy_pass` or the like names.
+    var targets: [String: String] = [:]
+    /// The identities of files that the user named; an `include` of these is skipped.
+    private var inputFiles: Set<String> = []
+    /// The depth of the internal redirects that are being followed.
+    var redirectDepth = 0
+    /// Deeper chains are treated as a loop.
+    ///
+    /// The limit in nginx is ten.
+    static let maxRedirectDepth = 4
+    /// The number of files included so far.
+    private var includedCount = 0
+    /// The base directory for relative paths.
+    var directory = ""
+
+    init(environment: any ConfigurationEnvironment, remarks: RemarkCollector) {
+        self.environment = environment
+        self.remarks = remarks
+    }
+
+    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
+        var main: [NginxDirective] = []
+        directory = Self.directory(of: files.first?.name ?? "")
+        for file in files { inputFiles.insert(environment.identity(of: file.name)) }
+        for file in files { main += try expanded(try NginxParser.directives(of: file.text, file: file.name)) }
+        let outside: Set = ["http", "events", "stream", "mail"]
+        let http =
+            main.filter { $0.name == "http" }.flatMap { $0.block ?? [] }
+            + Self.wrappedInServer(main.filter { !outside.contains($0.name) })
+        site.comments += reportDirectives(http)
+        for event in main where event.name == "events" { site.comments += reportDirectives(event.block ?? []) }
+        var scope = NginxScope(levels: [http], generatedMaps: generatedMaps)
+        scope.define(http)
+        readGlobalSettings(scope)
+        for directive in http where directive.name == "upstream" { readUpstream(directive, scope) }
+        readServers(http.filter { $0.name == "server" }, scope)
+        let maps = scope.tables.map { (NginxMaps.name(of: $0.key), $0.value) }
+        site.add(maps: generatedMaps.all.merging(maps) { first, _ in first })
+        for stream in main where stream.name == "stream" { readStreams(stream.block ?? []) }
+        readResolver(main)
+        noteDifferences(http)
+        for mail in main where mail.name == "mail" {
+            site.comments.append(
+                remarks.add(.missing, "mail", at: mail.position, "add a listener with protocol: tcp for each port")
+            )
+        }
+        return site
+    }
+
+    /// Wraps the directives into a server if they are a part of one, as in a file that a server includes.
+    private static func wrappedInServer(_ directives: [NginxDirective]) -> [NginxDirective] {
+        let inner: Set = ["location", "listen", "server_name", "proxy_pass", "return", "if", "rewrite", "try_files"]
+        let parts = directives.filter { inner.contains($0.name) }
+        guard let first = parts.first else { return directives }
+        return directives.filter { !inner.contains($0.name) } + [
+            NginxDirective(name: "server", block: parts, position: first.position)
+        ]
+    }
+
+    static func directory(of path: String) -> String {
+        path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
+    }
+
+    // MARK: Included files
+
+    /// Replaces each `include` with the contents of its files.
+    private func expanded(_ directives: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
+        var expanded: [NginxDirective] = []
+        for var directive in directives {
+            if directive.name == "include" {
+                expanded += try self.included(directive)
+                continue
+            }
+            if let block = directive.block { directive.block = try self.expanded(block) }
+            expanded.append(directive)
+        }
+        return expanded
+    }
+
+    /// Standard includes that do not affect proxying.
+    private static let ignoredIncludes: Set = [
+        "mime.types", "fastcgi_params", "fastcgi.conf", "uwsgi_params", "scgi_params",
+    ]
+
+    private func included(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
+        let name = include.argument.split(separator: "/").last.map(String.init) ?? ""
+        if Self.ignoredIncludes.contains(name) {
+            remarks.add(.unneeded, include.text, at: include.position, "backends set their own content types")
+            // Keep a `types` marker without a block, so that adjacent `types` blocks extend the standard types.
+            return name == "mime.types" ? [NginxDirective(name: "types", position: include.position)] : []
+        }
+        var directives: [NginxDirective] = []
+        var isFound = false
+        for path in includePaths(of: include.argument) {
+            guard let bytes = try? environment.bytes(of: path) else { continue }
+            isFound = true
+            let identity = environment.identity(of: path)
+            // A snippet may be included many times. Skip only files given on the command line.
+            guard !inputFiles.contains(identity) else { continue }
+            guard includedCount < 10_000, !includeStack.contains(identity) else {
+                remarks.add(
+                    .missing,
+                    include.text,
+                    at: include.position,
+                    includeStack.contains(identity)
+                        ? "the file includes itself" : "no more than 10000 files are included"
+                )
+                continue
+            }
+            includedCount += 1
+            includeStack.append(identity)
+            defer { includeStack.removeLast() }
+            directives += try expanded(try NginxParser.directives(of: YAMLDocument.text(of: bytes), file: path))
+        }
+        if !isFound, !include.argument.contains("*") {
+            remarks.add(
+                .missing,
+                include.text,
+                at: include.position,
+                "file not found; pass it as an additional argument"
+            )
+        }
+        return directives
+    }
+
+    /// Files that are being read, the outermost first.
+    private var includeStack: [String] = []
+
+    /// Resolves an include at its written path, or next to the first input file, which may be a copy.
+    private func includePaths(of path: String) -> [String] {
+        let isRelative = !path.hasPrefix("/")
+        let wanted = isRelative ? directory + path : path
+        let copy = directory + path.replacing("/etc/nginx/", with: "")
+        for position in isRelative ? [wanted] : [wanted, copy] {
+            let found = environment.paths(matching: position)
+            if !found.isEmpty { return found }
+            if (try? environment.bytes(of: position)) != nil { return [position] }
+        }
+        return []
+    }
+
+    // MARK: Unsupported directives
+
+    /// Adds a comment that lists the general differences from nginx.
+    private func noteDifferences(_ http: [NginxDirective]) {
+        let routes = site.listeners.filter { $0.kind == .http }.flatMap(\.routes)
+        var all: [String] = []
+        if routes.contains(where: \.isProxied) { all.append("headers with underscores are forwarded") }
+        if routes.contains(where: { $0.target["respond.headers.content-type"] != nil }) {
+            all.append("return sends the same Content-Type regardless of the path's extension")
+        }
+        if http.flatMap({ [$0] + $0.descendants }).contains(where: {
+            $0.name == "expires" && $0.argument.hasPrefix("-")
+        }) {
+            all.append("a negative expires gives a date in 1970")
+        }
+        if http.flatMap({ [$0] + $0.descendants }).contains(where: { $0.name == "expires" }),
+            routes.contains(where: { !$0.isProxied && $0.target["files"] == nil && !$0.deniesRequests })
+        {
+            all.append("on redirects and fixed responses, expires sets Cache-Control but not Expires")
+        }
+        if routes.contains(where: { $0.target["files"] != nil }) {
+            all += [
+                "directories without an index page are treated as not found instead of 403",
+                "a path that ends in / gets its index page also where try_files has no $uri/",
+                "directory redirects are relative",
+                "files use current media types, such as text/javascript",
+                "range responses have Accept-Ranges", "a 412 has Last-Modified",
+                "other methods than GET and HEAD get 405 for missing files, too",
+            ]
+            if !http.flatMap(\.descendants).contains(where: { $0.name == "if_modified_since" }) {
+                all.append("an If-Modified-Since later than the file's date gets 304")
+            }
+        }
+        if routes.contains(where: { $0.target["files"] != nil && $0.target.entries.count > 1 }) {
+            all.append("a POST to an existing file goes to the fallback instead of getting 405")
+        }
+        let locations = http.flatMap(\.descendants).filter { $0.name == "location" }.map { NginxLocation($0) }
+        if let prefix = locations.first(where: { $0.isPrefix && !$0.text.hasSuffix("/") })?.text {
+            all.append("path_prefix: \(prefix) does not match \(prefix)x")
+        }
+        let directories = locations.filter { $0.isPrefix && $0.text.count > 1 && $0.text.hasSuffix("/") }
+        if let prefix = directories.first(where: { !$0.isProxied && !$0.servesFiles })?.text {
+            all.append("a route for \(prefix) may also match \(prefix.dropLast())")
+        }
+        if routes.contains(where: { $0.target["respond.headers.location"]?.text?.hasPrefix("/") ?? false }) {
+            all.append("a redirect to a path with a query is relative")
+        }
+        let pages = http.flatMap { [$0] + $0.descendants }.filter { $0.name == "error_page" }.compactMap(
+            \.arguments.last
+        )
+        if let page = locations.first(where: {
+            $0.kind == .exact && pages.contains($0.text) && $0.servesFiles && !$0.isInternal
+        }) {
+            all.append("the error page \(page.text) has no route of its own")
+        }
+        if !all.isEmpty { site.comments.append("Differences from nginx: \(all.joined(separator: "; ")).") }
+    }
+
+    /// Reports the block's directives that are not imported exactly, ignoring nested blocks.
+    ///
+    /// Returns comments for the output.
+    func reportDirectives(_ block: [NginxDirective], in table: (String) -> DirectiveRule? = NginxDirectiveTable.rule)
+        -> [String]
+    {
+        remarks.add(
+            block.compactMap { directive in
+                let remark = DirectiveRule.remark(
+                    table(directive.name),
+                    directive.text,
+                    directive.arguments,
+                    at: directive.position
+                )
+                // A disabled feature is also off in Apus, so it needs no remark unless its rule defines one.
+                if case .byArguments? = table(directive.name) { return remark }
+                return directive.arguments == ["off"] && remark?.kind != .unneeded ? nil : remark
+            }
+        )
+    }
+}

@@ -1,0 +1,180 @@
+/// The rule for each field of Envoy's messages.
+enum EnvoyFieldTable {
+    /// The rule for a field of a message; nil for one that is not known.
+    static func rule(for field: String, of message: String) -> DirectiveRule? {
+        if (handled[message] ?? nestedFields[message])?.contains(field) ?? false { return .handled }
+        let path = "\(message).\(field)"
+        return differences[path] ?? nestedDifferences[path] ?? (unneeded.contains(field) ? .unneeded(automatic) : nil)
+    }
+
+    private static let automatic = "Apus manages this automatically"
+    private static let dynamic =
+        "xDS is not supported: define the resources here, or discover backends with srv, file or url"
+
+    /// The supported fields, by message.
+    private static let handled: [String: Set<String>] = [
+        "bootstrap": [
+            "static_resources", "listeners", "clusters", "dns_resolution_config", "typed_dns_resolver_config",
+        ],
+        "provider": [
+            "issuer", "audiences", "remote_jwks", "local_jwks", "forward", "from_params", "from_cookies",
+            "claim_to_headers", "clock_skew_seconds",
+        ],
+        "listener": [
+            "name", "address", "filter_chains", "listener_filters", "default_filter_chain", "udp_listener_config",
+        ],
+        "filter_chain": [
+            "filters", "filter_chain_match", "transport_socket", "tls_context", "name", "use_proxy_proto",
+            "hidden_envoy_deprecated_tls_context",
+        ],
+        "http_connection_manager": [
+            "route_config", "http_filters", "access_log", "common_http_protocol_options", "stream_idle_timeout",
+            "request_headers_timeout", "upgrade_configs", "xff_num_trusted_hops", "max_request_headers_kb",
+            "idle_timeout", "server_header_transformation", "use_remote_address", "generate_request_id",
+        ],
+        "virtual_host": [
+            "name", "domains", "routes", "request_headers_to_add", "request_headers_to_remove",
+            "response_headers_to_add",
+            "response_headers_to_remove", "retry_policy", "require_tls", "cors", "typed_per_filter_config",
+        ],
+        "route_config": [
+            "name", "virtual_hosts", "request_headers_to_add", "request_headers_to_remove", "response_headers_to_add",
+            "response_headers_to_remove", "most_specific_header_mutations_wins",
+        ],
+        "route": [
+            "name", "match", "route", "redirect", "direct_response", "request_headers_to_add",
+            "request_headers_to_remove",
+            "response_headers_to_add", "response_headers_to_remove", "typed_per_filter_config",
+        ],
+        "match": [
+            "prefix", "path", "safe_regex", "regex", "path_separated_prefix", "headers", "query_parameters", "grpc",
+            "case_sensitive",
+        ],
+        "action": [
+            "cluster", "weighted_clusters", "timeout", "idle_timeout", "prefix_rewrite", "regex_rewrite",
+            "host_rewrite_literal",
+            "host_rewrite", "auto_host_rewrite", "retry_policy", "hash_policy", "request_mirror_policies",
+            "upgrade_configs", "cors",
+        ],
+        "redirect": [
+            "https_redirect", "scheme_redirect", "host_redirect", "port_redirect", "path_redirect", "prefix_rewrite",
+            "response_code", "strip_query",
+        ],
+        "tcp_proxy": ["cluster", "weighted_clusters", "idle_timeout"],
+        "cluster": [
+            "name", "type", "connect_timeout", "lb_policy", "load_assignment", "hosts", "health_checks",
+            "outlier_detection",
+            "circuit_breakers", "transport_socket", "tls_context", "http2_protocol_options",
+            "typed_extension_protocol_options",
+            "common_lb_config", "common_http_protocol_options", "slow_start_config",
+            "hidden_envoy_deprecated_tls_context", "dns_resolvers", "dns_resolution_config",
+            "typed_dns_resolver_config",
+            "dns_refresh_rate",
+        ],
+    ]
+
+    /// Fields whose behavior is built into Apus or does not apply.
+    static let unneeded: Set<String> = [
+        "admin", "node", "stat_prefix", "stats_sinks", "stats_config", "stats_flush_interval", "alt_stat_name",
+        "flags_path", "watchdog", "watchdogs", "default_regex_engine", "codec_type", "http2_protocol_options",
+        "http3_protocol_options", "internal_address_config", "always_set_request_id_in_response", "drain_timeout",
+        "delayed_close_timeout", "proxy_100_continue", "per_connection_buffer_limit_bytes", "traffic_direction",
+        "reuse_port", "enable_reuse_port", "socket_options", "tcp_backlog_size", "validate_clusters",
+        "include_vh_rate_limits", "decorator", "metadata", "priority", "max_requests_per_connection",
+        "dns_failure_refresh_rate", "respect_dns_ttl", "use_tcp_for_dns_lookups", "ring_hash_lb_config",
+        "least_request_lb_config", "maglev_lb_config", "wait_for_warm_on_init", "ignore_health_on_host_removal",
+        "cleanup_interval", "upstream_connection_options",
+    ]
+
+    private static let spans = "set traces.to to the collector's URL"
+    private static let duration = "responses have an idle timeout but no maximum duration"
+
+    private static let messages = "Apus applies its own HTTP/1 parsing and formatting rules"
+    private static let port = "backends get the Host header with its port"
+    private static let paths =
+        "routes match normalized paths; backends get slashes and escapes unchanged"
+    private static let certificate = "X-Forwarded-Client-Cert has the hash and the names of a client's certificate"
+
+    /// The rule for a boolean option that matters only when enabled.
+    private static func on(_ difference: String) -> DirectiveRule {
+        .with(["false"], .unneeded("off is the Apus default"), else: .changed(difference))
+    }
+
+    private static let attempts = on("no attempt count header is sent")
+    private static let runtime = DirectiveRule.missing("runtime overrides are ignored; only static values apply")
+    private static let hello = DirectiveRule.missing("set timeouts.head for the listener")
+
+    /// Fields that are not imported, or that behave differently.
+    static let differences: [String: DirectiveRule] = [
+        "bootstrap.layered_runtime": runtime, "bootstrap.runtime": runtime,
+        "bootstrap.overload_manager": .missing("set node.max_connections"),
+        "listener.bind_to_port": .with(
+            ["false"],
+            .missing("listener skipped: Apus cannot hand connections to another listener"),
+            else: .unneeded("each listener has its port")
+        ),
+        "listener.listener_filters_timeout": hello, "listener.continue_on_listener_filters_timeout": hello,
+        "http_connection_manager.preserve_external_request_id": on(
+            "request IDs are accepted only from trusted_proxies"
+        ),
+        "http_connection_manager.skip_xff_append": on("backends get the client IP in X-Forwarded-For"),
+        "http_connection_manager.http_protocol_options": .changed(messages),
+        "cluster.http_protocol_options": .changed(messages),
+        "cluster.protocol_selection": .changed(
+            "the pool's protocol is used regardless of the client's"
+        ),
+        "cluster.dns_lookup_family": .changed("both IPv4 and IPv6 addresses are used"),
+        "virtual_host.include_request_attempt_count": attempts,
+        "virtual_host.include_attempt_count_in_response": attempts,
+        "tcp_proxy.max_connect_attempts": .missing("set retries.attempts for the pool"),
+        "provider.from_headers": .changed("Authorization is the only header checked for a token"),
+        "provider.forward_payload_header": .missing("backends do not get this header: set jwt.claim_headers"),
+        "bootstrap.dynamic_resources": .missing(dynamic), "http_connection_manager.rds": .unserved(dynamic),
+        "http_connection_manager.scoped_routes": .unserved(dynamic), "cluster.eds_cluster_config": .missing(dynamic),
+        "bootstrap.tracing": .missing(spans), "http_connection_manager.tracing": .missing(spans),
+        "http_connection_manager.local_reply_config": .missing("set error_pages for the listener"),
+        "virtual_host.rate_limits": .missing("set rate_limit"), "action.rate_limits": .missing("set rate_limit"),
+        "action.max_stream_duration": .changed(duration), "action.max_grpc_timeout": .changed(duration),
+        "http_connection_manager.request_timeout": .changed("timeouts.body applies to each read of the body"),
+        "action.cluster_header": .unserved("add a map, and pool: \"${map:NAME}\""),
+        "action.cluster_specifier_plugin": .unserved("add a route for each pool"),
+        "action.host_rewrite_header": .missing("set rewrite.host with a template"),
+        "match.dynamic_metadata": .unserved("match on request attributes instead"),
+        "match.tls_context": .unserved("set tls.client_certificates"),
+        "match.runtime_fraction": .changed("the route applies to all matching requests"),
+        "redirect.regex_rewrite": .missing("set redirect.path for the route"),
+        "match.connect_matcher": .unserved("Apus is not a forward proxy"),
+        "route_config.internal_only_headers": .changed("these headers are removed for all clients"),
+        "action.cluster_not_found_response_code": .changed("a route to an unknown cluster returns 501"),
+        "http_connection_manager.strip_any_host_port": on(port),
+        "http_connection_manager.strip_matching_host_port": on(port),
+        "http_connection_manager.normalize_path": on(paths), "http_connection_manager.merge_slashes": on(paths),
+        "http_connection_manager.path_with_escaped_slashes_action": .changed(paths),
+        "http_connection_manager.add_user_agent": on("backends get the client's User-Agent, or none"),
+        "http_connection_manager.server_name": .missing("set response_headers.set with Server"),
+        "http_connection_manager.forward_client_cert_details": .changed(certificate),
+        "http_connection_manager.set_current_client_cert_details": .changed(certificate),
+        "cluster.cluster_type": .missing("name the backends in the pool"),
+        "cluster.lb_subset_config": .missing("add a pool for each subset"),
+        "cluster.load_balancing_policy": .missing("set algorithm"),
+    ]
+
+    /// The rules for HTTP filters, by the last component of the filter name.
+    static let filters: [String: DirectiveRule] = [
+        "router": .handled, "buffer": .handled, "local_ratelimit": .handled, "health_check": .handled,
+        "cors": .handled, "jwt_authn": .handled, "ext_authz": .handled, "basic_auth": .handled,
+        "compressor": .handled,
+        "gzip": .handled,
+        "decompressor": .missing("bodies are forwarded unchanged"),
+        "grpc_web": .missing("handle gRPC-Web in the backend"), "lua": .refused("scripting is not supported"),
+        "wasm": .refused("scripting is not supported"), "golang": .refused("scripting is not supported"),
+        "ratelimit": .missing("set rate_limit"), "fault": .missing("fault injection is not supported"),
+        "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("set mirror for the routes"),
+        "grpc_stats": .unneeded("metrics already include gRPC calls"),
+        "grpc_http1_bridge": .missing("clients must use gRPC over HTTP/2"),
+        "original_src": .missing("set send_proxy for the pool"),
+        "rbac": .refused("add its rules as routes with match.client and respond"),
+        "oauth2": .refused("set forward_auth with a service such as oauth2-proxy"),
+        "csrf": .refused("check the Origin header in the backend"),
+    ]
+}

@@ -1,0 +1,94 @@
+import ApusConfiguration
+
+/// The rule for each keyword of HAProxy.
+enum HAProxyKeywordTable {
+    /// The first words of two-word keywords.
+    static let compoundKeywords: Set<String> = [
+        "option", "timeout", "http-request", "http-response", "http-after-response", "tcp-request", "tcp-response",
+        "stats",
+        "http-check", "tcp-check", "compression", "stick",
+    ]
+
+    /// The rule for a keyword, such as `timeout server`; nil for one that is not known.
+    static func rule(for name: String) -> DirectiveRule? {
+        if let rule = rules[name] { return rule }
+        return prefixRules.first { name.hasPrefix($0.0) }?.1
+    }
+
+    /// Rules by exact keyword.
+    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: handled.map { ($0, .handled) })
+        .merging(keys) { $1 }
+        .merging(unneeded) { $1 }
+        .merging(differences) { $1 }
+
+    /// Keywords that have dedicated import code.
+    private static let handled = [
+        "acl", "bind", "server", "default-server", "server-template", "use_backend", "default_backend", "mode",
+        "use-server",
+        "balance", "hash-type", "cookie", "redirect", "block", "monitor-uri", "monitor-net", "stick-table", "log",
+        "hard-stop-after", "retry-on", "from", "errorfile", "compression algo", "compression type", "ca-base",
+        "crt-base",
+        "http-request", "http-request deny", "http-request reject", "http-request silent-drop", "http-request tarpit",
+        "http-request allow", "http-request auth", "http-request redirect", "http-request return",
+        "http-request set-header",
+        "http-request add-header", "http-request del-header", "http-request replace-header",
+        "http-request replace-value",
+        "http-request set-path", "http-request replace-path", "http-request set-uri", "http-request replace-uri",
+        "http-request set-pathq", "http-request replace-pathq", "http-request set-query", "http-request del-query",
+        "http-request use-service", "http-request set-var", "http-request set-src", "http-request track-sc",
+        "http-request track-sc0", "http-request track-sc1", "http-request track-sc2",
+        "http-response set-header", "http-response add-header", "http-response del-header",
+        "http-response replace-header",
+        "http-response replace-value", "http-response set-status",
+        "http-after-response set-header", "http-after-response add-header", "http-after-response del-header",
+        "http-after-response replace-header", "http-after-response replace-value", "http-after-response set-status",
+        "tcp-request inspect-delay", "no", "tcp-request connection", "tcp-request content", "tcp-request session",
+        "option httpchk", "option tcp-check", "option redis-check", "option forwardfor", "option httplog",
+        "option tcplog",
+        "option allbackups", "http-check send", "http-check expect", "tcp-check send", "tcp-check expect",
+        "tcp-check send-binary", "timeout check", "timeout client", "clitimeout", "timeout http-request",
+        "timeout http-keep-alive",
+        "stick on", "stick match", "stick store-request", "stick store-response",
+        "rspadd", "reqadd", "rspdel", "rspidel", "reqdel", "reqidel", "reqrep", "reqirep",
+        "stats enable", "stats uri",
+    ]
+
+    /// Keywords that map directly to an Apus key.
+    private static let keys: [String: DirectiveRule] = [
+        "maxconn": .key(.listener, "max_connections", .number),
+        "timeout connect": .key(.pool, "timeouts.connect", .milliseconds),
+        "contimeout": .key(.pool, "timeouts.connect", .milliseconds),
+        "srvtimeout": .key(.pool, "timeouts", both("response", "idle")),
+        "timeout server": .key(.pool, "timeouts", both("response", "idle")),
+        "timeout tunnel": .key(.pool, "timeouts.tunnel", .milliseconds),
+        "option http-buffer-request": .key(.pool, "request_buffering", .always("true")),
+        "option abortonclose": .key(.pool, "abort_on_close", .always("true")),
+        "timeout queue": .key(.pool, "queue.timeout", .milliseconds),
+        // With connection-based authentication, a connection must not be shared between clients.
+        "http-reuse": .key(.pool, "keepalive", ValueConversion { $0.first == "never" ? "0" : nil }),
+        "retries": .key(
+            .pool,
+            "retries",
+            ValueConversion { words in
+                // HAProxy does not count the first attempt. Both programs default to three retries.
+                guard let count = words.first.flatMap(Int.init), count != 3 else { return nil }
+                return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, ValueConversion.maxAttempts))")]
+            }
+        ),
+    ]
+
+    private static func both(_ one: String, _ other: String) -> ValueConversion {
+        ValueConversion { words in
+            ValueConversion.milliseconds.value(words).map { [(one, $0), (other, $0)] }.map(
+                Setting.init(compoundKeywords:)
+            )
+        }
+    }
+}
+
+extension Setting {
+    /// Creates a mapping from key-value pairs.
+    fileprivate init(compoundKeywords: [(String, Setting)]) {
+        self = .mapping(Settings(entries: compoundKeywords.map { .init(key: $0.0, value: $0.1) }))
+    }
+}

@@ -1,0 +1,137 @@
+import ApusConfiguration
+
+/// The rule for each directive of nginx.
+enum NginxDirectiveTable {
+    /// The rule for a directive; nil for one that is not known.
+    static func rule(for name: String) -> DirectiveRule? {
+        if let rule = rules[name] { return rule }
+        // A module's many directives share a prefix.
+        return prefixRules.first { name.hasPrefix($0.0) }?.1
+    }
+
+    /// Rules by exact directive name.
+    static let rules: [String: DirectiveRule] =
+        Dictionary(uniqueKeysWithValues: handled.map { ($0, .handled) })
+        .merging(keys) { $1 }
+        .merging(unneeded) { $1 }
+        .merging(differences) { $1 }
+
+    /// Directives that have dedicated import code.
+    private static let handled = [
+        "http", "server", "location", "upstream", "events", "stream", "if", "map", "geo", "set", "split_clients",
+        "include",
+        "return", "rewrite", "break", "listen", "server_name", "root", "alias", "index", "try_files", "default_type",
+        "types", "internal", "gzip_static", "zstd_static", "etag", "satisfy", "allow", "deny", "limit_except", "match",
+        // Content handlers.
+        "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "autoindex",
+        "dav_methods",
+        "empty_gif", "random_index", "image_filter", "perl", "stub_status", "api", "status",
+        "content_by_lua_block", "content_by_lua_file", "js_content",
+        // Requests to backends.
+        "proxy_set_header", "grpc_set_header", "proxy_pass_request_headers", "proxy_next_upstream",
+        "grpc_next_upstream",
+        "mirror", "proxy_protocol", "proxy_timeout", "proxy_responses", "health_check", "proxy_ssl",
+        "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
+        "proxy_ssl_name", "proxy_ssl_protocols", "grpc_ssl_verify", "grpc_ssl_trusted_certificate",
+        "grpc_ssl_certificate", "grpc_ssl_certificate_key", "grpc_ssl_name",
+        // Responses.
+        "add_header", "proxy_hide_header", "grpc_hide_header", "proxy_pass_header", "expires", "charset", "error_page",
+        "proxy_intercept_errors", "grpc_intercept_errors", "gzip", "gzip_types", "gzip_min_length", "gzip_comp_level",
+        "proxy_redirect", "proxy_cookie_path", "proxy_cookie_domain",
+        // Clients.
+        "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "auth_jwt", "auth_jwt_key_file",
+        "auth_jwt_key_request", "auth_jwt_leeway", "valid_referers", "limit_req",
+        "limit_req_zone",
+        "limit_req_status", "limit_req_dry_run", "limit_conn", "limit_conn_zone", "limit_conn_status",
+        "limit_conn_dry_run",
+        "set_real_ip_from", "real_ip_header",
+        // TLS.
+        "ssl", "ssl_certificate", "ssl_certificate_key", "ssl_protocols", "ssl_client_certificate",
+        "ssl_trusted_certificate", "ssl_verify_client", "ssl_crl", "ssl_reject_handshake", "ssl_preread",
+        "ssl_verify_depth", "proxy_ssl_verify_depth", "grpc_ssl_verify_depth",
+        // The node.
+        "access_log", "log_format", "resolver",
+    ]
+
+    /// Directives that map directly to an Apus key.
+    private static let keys: [String: DirectiveRule] = [
+        "client_max_body_size": .key(.route, "limits.body_size", .size),
+        "client_body_timeout": .key(.route, "timeouts.body", .seconds),
+        "client_header_timeout": .key(.listener, "timeouts.head", .seconds),
+        "large_client_header_buffers": .key(.listener, "limits.header_size", headerSize),
+        "keepalive_timeout": .key(
+            .listener,
+            "timeouts.idle",
+            ValueConversion { ValueConversion.seconds.value(Array($0.prefix(1))) }
+        ),
+        "preread_timeout": .key(.listener, "timeouts.head", .seconds),
+        "proxy_connect_timeout": .key(.pool, "timeouts.connect", .seconds),
+        "grpc_connect_timeout": .key(.pool, "timeouts.connect", .seconds),
+        "proxy_read_timeout": .key(.route, "timeouts.response", .seconds),
+        "grpc_read_timeout": .key(.route, "timeouts.response", .seconds),
+        "proxy_request_buffering": .key(
+            .pool,
+            "request_buffering",
+            ValueConversion { $0 == ["off"] ? "false" : "true" }
+        ),
+        "proxy_ignore_client_abort": .key(
+            .pool,
+            "abort_on_close",
+            ValueConversion { $0 == ["off"] ? "true" : "false" }
+        ),
+        "proxy_next_upstream_tries": .key(.route, "retries.attempts", attempts),
+        "grpc_next_upstream_tries": .key(.route, "retries.attempts", attempts),
+        "resolver_timeout": .key(.site, "resolver.timeout", .seconds),
+        "worker_shutdown_timeout": .key(.site, "drain.deadline", .seconds),
+        "error_log": .key(
+            .site,
+            "log.level",
+            ValueConversion { words in
+                let levels = [
+                    "debug": "debug", "info": "info", "notice": "notice", "warn": "warning", "error": "error",
+                ]
+                return words.last.flatMap {
+                    levels[$0] ?? (["crit", "alert", "emerg"].contains($0) ? "critical" : nil)
+                }
+                .map { .text($0) } ?? "error"
+            }
+        ),
+    ]
+
+    private static let attempts = ValueConversion {
+        $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, ValueConversion.maxAttempts))") : nil }
+    }
+
+    /// The total size of all buffers.
+    ///
+    /// Both programs default to 32 KiB.
+    private static let headerSize = ValueConversion { words in
+        guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = UnitConverter.size(words[1])
+        else {
+            return nil
+        }
+        return .text(UnitConverter.formatted(bytes: min(max(count * size, 1 << 10), 1 << 20)))
+    }
+
+    /// The rules for the directives of an `upstream`.
+    static let upstream: [String: DirectiveRule] = [
+        "server": .handled, "zone": .unneeded(shared), "state": .missing("list the backends under the pool"),
+        "keepalive": .key(.pool, "keepalive", .number),
+        "keepalive_timeout": .key(.pool, "timeouts.keepalive", .seconds), "keepalive_requests": .unneeded(connections),
+        "keepalive_time": .unneeded(connections), "least_conn": .key(.pool, "algorithm", .always("least_connections")),
+        "least_time": .key(.pool, "algorithm", .always("least_connections")),
+        "fair": .key(.pool, "algorithm", .always("least_connections")),
+        "ip_hash": .key(.pool, "algorithm", .always("ip_hash")),
+        "random": .key(
+            .pool,
+            "algorithm",
+            ValueConversion { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
+        ),
+        "hash": .handled, "sticky": .handled, "include": .handled,
+        "queue": .key(.pool, "queue.limit", .number),
+        "ntlm": .changed("in all pools, an authenticated connection is pinned to its client"),
+        "resolver": .handled, "resolver_timeout": .handled,
+        "max_fails": .missing("move it to each server line and import again"),
+        "check": .missing("add a health_check for the pool"),
+    ]
+}

@@ -1,0 +1,169 @@
+import ApusConfiguration
+
+/// Translates the filters and timeouts of a rule.
+extension GatewayRouteBuilder {
+    /// The maximum timeout in milliseconds, also used for "no timeout".
+    private static let maxTimeout = 86_400_000
+    /// Long timeouts for gRPC: a GRPCRoute cannot set any, calls have deadlines, and streams are often idle.
+    private static let grpcTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
+
+    /// Translates everything in a rule except its matches.
+    func actions(of spec: RouteSpec.Rule) throws(GatewayError) -> Rule {
+        let backends = (spec.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
+        let common = backends.first?.filters ?? []
+        guard backends.allSatisfy({ $0.filters ?? [] == common }) else {
+            throw .unsupported("its backends have different filters; give all of them the same, or none")
+        }
+        let filters = (spec.filters ?? []) + common
+        let known = [
+            "RequestHeaderModifier", "ResponseHeaderModifier", "RequestRedirect", "URLRewrite", "RequestMirror", "CORS",
+        ]
+        if let other = filters.first(where: { !known.contains($0.type) }) {
+            throw .unsupported("unsupported filter type \(other.type)")
+        }
+        var rule = Rule()
+        rule.keys["response_headers"] = try Self.headerChanges(filters.compactMap(\.responseHeaderModifier))
+        if let cors = filters.compactMap(\.cors).last { Self.applyCORS(cors, in: &rule) }
+        if let redirect = filters.compactMap(\.requestRedirect).first {
+            try Self.requireLiteral(redirect)
+            rule.redirect = redirect
+            return rule
+        }
+        forward(&rule, to: backends)
+        guard rule.keys["respond"] == nil else { return rule }
+        rule.keys["request_headers"] = try Self.headerChanges(filters.compactMap(\.requestHeaderModifier))
+        for rewrite in filters.compactMap(\.urlRewrite) {
+            try Self.requireLiteral(rewrite)
+            if let host = rewrite.hostname { rule.keys["rewrite.host"] = .text(host) }
+            guard let (key, path) = rewrite.path?.entry else { continue }
+            (rule.keys["rewrite.path"], rule.keys["rewrite.path_prefix"]) = (nil, nil)
+            rule.keys[["rewrite", key]] = path
+        }
+        for mirror in filters.compactMap(\.requestMirror) { add(mirror, to: &rule) }
+        rule.keys["timeouts"] = route.isGRPC ? Self.grpcTimeouts : try spec.timeouts.flatMap(Self.timeouts)
+        if spec.retry != nil { rule.warnings.append("retry has no effect; the pool's default retries apply") }
+        if spec.sessionPersistence != nil { rule.warnings.append("sessionPersistence has no effect") }
+        return rule
+    }
+
+    /// Rejects a string that Apus would expand as a template, because values from objects must stay literal.
+    private static func requireLiteral(_ text: String?) throws(GatewayError) {
+        guard let text, Template(text).hasVariables else { return }
+        throw .unsupported("values must not contain ${} variables")
+    }
+
+    private static func requireLiteral(_ destination: RouteSpec.Destination) throws(GatewayError) {
+        try requireLiteral(destination.hostname)
+        try requireLiteral(destination.path?.entry?.value.text)
+    }
+
+    /// Merges header modifier filters in order.
+    private static func headerChanges(_ filters: [RouteSpec.HeaderModifier]) throws(GatewayError) -> Setting? {
+        // For each header: whether existing values are dropped, and the values to add.
+        var headers: [String: (isDropped: Bool, values: [Setting])] = [:]
+        for filter in filters {
+            for header in (filter.set ?? []) + (filter.add ?? []) { try requireLiteral(header.value) }
+            for name in filter.remove ?? [] { headers[name.lowercased()] = (true, []) }
+            // If a name is set more than once, the first value wins.
+            for header in (filter.set ?? []).reversed() {
+                headers[header.name.lowercased()] = (true, [.text(header.value)])
+            }
+            for header in filter.add ?? [] {
+                headers[header.name.lowercased(), default: (false, [])].values.append(.text(header.value))
+            }
+        }
+        // In an Apus configuration, `*` means all headers.
+        guard headers["*"] == nil else { throw .unsupported("* is not a supported header name") }
+        var changes = Settings()
+        for (name, header) in headers.sorted(by: { $0.key < $1.key }) {
+            if header.values.isEmpty {
+                changes.append([.text(name)], to: ["remove"])
+            } else {
+                changes[[header.isDropped ? "set" : "add", name]] = .list(header.values)
+            }
+        }
+        return changes.isEmpty ? nil : .mapping(changes)
+    }
+
+    /// Translates a redirect.
+    ///
+    /// The port defaults to that of the given scheme, or else that of the listener.
+    static func redirect(to destination: RouteSpec.Destination, at port: ServedGateway.Port) -> Setting {
+        var redirect = Settings()
+        // With the listener's own scheme, the route would not match.
+        if let scheme = destination.scheme, scheme != (port.isSecure ? "https" : "http") {
+            redirect["scheme"] = .text(scheme)
+        }
+        redirect["host"] = destination.hostname.map(Setting.text)
+        redirect["port"] = "\(destination.port ?? destination.scheme.map { $0 == "https" ? 443 : 80 } ?? port.number)"
+        if let (key, path) = destination.path?.entry { redirect[key] = path }
+        redirect["status"] = "\(destination.statusCode ?? 302)"
+        return .mapping(redirect)
+    }
+
+    private func add(_ mirror: RouteSpec.Mirror, to rule: inout Rule) {
+        let numerator = Int(mirror.fraction?.numerator ?? mirror.percent ?? 100)
+        let denominator = max(1, Int(mirror.fraction?.denominator ?? 100))
+        guard numerator > 0 else { return }
+        guard rule.keys["mirror"] == nil else { return rule.warnings.append("only the first mirror is used") }
+        guard let pool = addPool(for: mirror.backendRef, to: &rule) else { return }
+        rule.keys["mirror"] = [
+            "pool": .text(pool), "percent": "\(max(1, (100 * numerator + denominator / 2) / denominator))",
+        ]
+    }
+
+    /// Translates timeouts.
+    ///
+    /// The shorter of the two limits the wait for the response to start.
+    private static func timeouts(_ spec: RouteSpec.Timeouts) throws(GatewayError) -> Setting? {
+        var limits: [Int] = []
+        for text in [spec.request, spec.backendRequest].compactMap(\.self) {
+            guard text.wholeMatch(of: #/(?:[0-9]{1,5}(?:h|ms|m|s)){1,4}/#) != nil else {
+                throw .unsupported("invalid timeout; use a duration such as 10s")
+            }
+            let units: [Substring: Int] = ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]
+            let sum = text.matches(of: #/([0-9]+)([a-z]+)/#).reduce(0) { $0 + (Int($1.1) ?? 0) * (units[$1.2] ?? 0) }
+            limits.append(sum == 0 ? maxTimeout : min(sum, maxTimeout))
+        }
+        guard let limit = limits.min() else { return nil }
+        let isLong = Duration.milliseconds(limit) > Pool.Timeouts.defaults.idle
+        return isLong ? ["response": "\(limit)ms", "idle": "\(limit)ms"] : ["response": "\(limit)ms"]
+    }
+
+    private static func applyCORS(_ spec: RouteSpec.CORS, in rule: inout Rule) {
+        guard let origins = spec.allowOrigins, !origins.isEmpty else { return }
+        var cors = Settings()
+        // Without a list, Apus allows everything, but Gateway API allows only CORS-safelisted values.
+        func add(_ key: String, _ named: [String]?, otherwise usual: [String]) {
+            let names = named.flatMap { $0.isEmpty ? nil : $0 } ?? usual
+            if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
+        }
+        add("origins", origins, otherwise: [])
+        add("methods", spec.allowMethods, otherwise: ["GET", "HEAD", "POST"])
+        add("headers", spec.allowHeaders, otherwise: ["Accept"])
+        add("expose_headers", spec.exposeHeaders, otherwise: [])
+        if spec.exposeHeaders?.contains("*") == true {
+            rule.warnings.append("exposeHeaders has no effect with *; list the headers")
+        }
+        if cors["origins"] == nil {
+            cors["origins"] = "*"
+            if spec.allowCredentials == true {
+                rule.warnings.append(
+                    "allowCredentials has no effect with the origin *: any site could impersonate its visitors"
+                )
+            }
+        } else if spec.allowCredentials == true {
+            cors["credentials"] = "true"
+        }
+        cors["max_age"] = "\(min(spec.maxAge ?? 5, 7 * 86_400))s"
+        rule.keys["cors"] = .mapping(cors)
+    }
+}
+
+extension RouteSpec.PathModifier {
+    /// The key and value to set under `rewrite` or `redirect`.
+    fileprivate var entry: (key: String, value: Setting)? {
+        guard let path = replaceFullPath ?? replacePrefixMatch else { return nil }
+        return (replaceFullPath == nil ? "path_prefix" : "path", .text(path.isEmpty ? "/" : path))
+    }
+}

@@ -1,0 +1,169 @@
+import ApusConfiguration
+
+/// Translates one HTTPRoute or GRPCRoute into routes and pools.
+///
+/// An invalid rule responds with 500, so that its requests do not fall through to a broader rule.
+final class GatewayRouteBuilder {
+    struct Outcome: Sendable {
+        var fragment: ConfigurationFragment
+        var diagnostics: [FragmentError]
+        /// The Service ports whose endpoints the pools need.
+        var ports: [ServicePort]
+        /// The error message for each dropped rule.
+        var dropped: [String]
+    }
+
+    /// A rule translated into route settings.
+    struct Rule {
+        var matches: [Settings] = []
+        /// All settings except `match` and `redirect`.
+        var keys = Settings()
+        var redirect: RouteSpec.Destination?
+        /// The backends by pool name.
+        var backends: [String: ServedRoute.Backend] = [:]
+        /// Warnings about ignored features.
+        var warnings: [String] = []
+    }
+
+    /// A placeholder listener used to validate rules.
+    private static let validationPort = ServedGateway.Port(
+        listener: "trial",
+        template: "trial",
+        isSecure: false,
+        number: 80
+    )
+
+    let route: ServedRoute
+    /// See ``ConfigurationFragment/writtenPaths``.
+    var writtenPaths: [String: String] = [:]
+    private let checkRegex: (String) -> String?
+
+    /// Creates a builder.
+    ///
+    /// `checkRegex` returns the error in a PCRE2 regex, if any.
+    init(_ route: ServedRoute, checkRegex: @escaping (String) -> String?) {
+        (self.route, self.checkRegex) = (route, checkRegex)
+    }
+
+    /// The status for invalid rules and backends.
+    ///
+    /// Gateway API requires UNAVAILABLE for gRPC, which clients derive from 503.
+    var failureStatus: Setting { route.isGRPC ? 503 : 500 }
+
+    func translate() -> Outcome {
+        var (rules, dropped, diagnostics) = ([Rule](), [String](), [FragmentError]())
+        for (index, spec) in (route.spec.rules ?? []).enumerated() {
+            let (rule, problem) = validated(spec)
+            let specPath = "spec.rules[\(index)]"
+            rules.append(rule)
+            diagnostics += rule.warnings.map {
+                FragmentError(origin: route.origin, path: specPath, message: $0, isWarning: true)
+            }
+            guard let problem else { continue }
+            dropped.append("\(specPath): \(problem)")
+            diagnostics.append(FragmentError(origin: route.origin, path: specPath, message: problem))
+        }
+        let fragment = fragment(of: route.hostsByPort.isEmpty ? [] : rules, at: route.hostsByPort)
+        let ports = route.hostsByPort.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
+        return Outcome(fragment: fragment, diagnostics: diagnostics, ports: ports, dropped: dropped)
+    }
+
+    /// Translates and validates a rule.
+    ///
+    /// An invalid rule keeps only its valid matches.
+    private func validated(_ spec: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
+        var (matches, problem) = ([Settings](), String?.none)
+        for match in spec.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
+            do throws(GatewayError) { matches.append(try conditions(of: match)) } catch { problem = error.message }
+        }
+        do throws(GatewayError) {
+            var rule = try actions(of: spec)
+            rule.matches = matches
+            problem = problem ?? self.problem(of: rule)
+            if problem == nil { return (rule, nil) }
+        } catch {
+            problem = error.message
+        }
+        let keys: Setting = ["respond": ["status": failureStatus]]
+        matches.removeAll { self.problem(of: Rule(matches: [$0], keys: keys.settings)) != nil }
+        return (Rule(matches: matches, keys: keys.settings), problem)
+    }
+
+    private func problem(of rule: Rule) -> String? {
+        fragment(of: [rule], at: [Self.validationPort: Set(route.hosts)])
+            .errors(onListeners: [Self.validationPort.listener], checkRegex: checkRegex).first?.userMessage
+    }
+
+    private func fragment(of rules: [Rule], at hostsByPort: [ServedGateway.Port: Set<GatewayHost>])
+        -> ConfigurationFragment
+    {
+        var (settings, lists) = (Settings(), [String: String]())
+        for (name, backend) in rules.flatMap(\.backends).sorted(by: { $0.key < $1.key }) {
+            let pool: Setting = ["algorithm": "least_connections", "protocol": backend.usesHTTP2 ? "h2" : "http1"]
+            (settings[["pools", name]], lists[name]) = (pool, backend.port.name)
+        }
+        for (port, hosts) in hostsByPort.sorted(by: { $0.key.listener < $1.key.listener }) {
+            let routes = rules.flatMap { self.routes(of: $0, at: port, for: hosts) }
+            if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
+        }
+        var fragment = ConfigurationFragment(origin: route.origin, created: route.metadata.created, settings: settings)
+        // An Ingress or another route kind may have the same name. Kubernetes names contain no underscore.
+        let scope = "\(route.metadata.name).\(route.metadata.effectiveNamespace)_\(route.isGRPC ? "grpc" : "http")"
+        fragment.explicitScope = IngressRouteBuilder.shortened(scope, to: 128)
+        (fragment.source, fragment.backendLists, fragment.originalPaths) = (.kubernetes, lists, writtenPaths)
+        for port in hostsByPort.keys { fragment.listenerTemplates[port.listener] = port.template }
+        return fragment
+    }
+
+    private func routes(of rule: Rule, at port: ServedGateway.Port, for hosts: Set<GatewayHost>) -> [Setting] {
+        var keys = rule.keys
+        keys["redirect"] = rule.redirect.map { Self.redirect(to: $0, at: port) }
+        let named = hosts.filter { !$0.matchesAll }.sorted().map { Setting.text($0.text) }
+        let conditions: [Setting?] = (named.isEmpty ? [] : [.list(named)]) + (named.count < hosts.count ? [nil] : [])
+        return conditions.flatMap { host in
+            rule.matches.map { match in
+                var match = match
+                match["host"] = host
+                return .mapping(IngressRouteBuilder.route(match, .mapping(keys)))
+            }
+        }
+    }
+
+    // MARK: Backends
+
+    /// Adds the pool for a backend reference and returns its name, or nil if the reference is unresolved.
+    func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
+        guard case .success(let backend)? = route.backends[reference] else { return nil }
+        let namespace = reference.namespace.flatMap { $0 == route.metadata.effectiveNamespace ? nil : "\($0)." } ?? ""
+        let name = IngressRouteBuilder.shortened("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
+        rule.backends[name] = backend
+        return name
+    }
+
+    /// Splits a rule's traffic among backends with positive weights.
+    ///
+    /// The share of invalid backends gets an error response.
+    func forward(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
+        var weights: [String?: Int] = [:]
+        for backend in backends {
+            weights[addPool(for: backend.reference, to: &rule), default: 0] += backend.weight ?? 1
+        }
+        guard weights.count > 1 else {
+            let name = weights.keys.first.flatMap(\.self)
+            if let name { rule.keys["pool"] = .text(name) } else { rule.keys["respond.status"] = failureStatus }
+            return
+        }
+        // The summed weight of a repeated backend may exceed the maximum.
+        let divisor = ((weights.values.max() ?? 1) - 1) / 1_000_000 + 1
+        rule.keys["pools"] = .list(
+            weights.sorted { $0.key ?? "" < $1.key ?? "" }.map { name, weight in
+                let share: Setting = "\(max(1, weight / divisor))"
+                return name.map { ["pool": .text($0), "weight": share] } ?? ["status": failureStatus, "weight": share]
+            }
+        )
+    }
+}
+
+extension GatewayError {
+    static func unsupported(_ message: String) -> Self { Self("UnsupportedValue", message) }
+}

@@ -1,0 +1,229 @@
+import ApusConfiguration
+import Base
+
+/// Indexes Ingresses by host and path, to find how they interact and which ones a change affects.
+struct IngressHostIndex: Sendable {
+    /// A host with an Ingress path, or with a URL's path and query.
+    private struct HostPath: Hashable {
+        let host: String
+        let path: String
+    }
+
+    /// The maximum length in bytes of a URL target for longest-prefix lookups.
+    private static let maxTargetLength = 2_048
+
+    private let source: KubernetesSource
+    private let defaults: IngressDefaults
+    private var hosts: [String: IngressHost] = [:]
+    /// The primary and canary Ingresses for each path, oldest first.
+    private var primaries: [HostPath: [ServedIngress]] = [:]
+    private var canaries: [HostPath: [ServedIngress]] = [:]
+    /// The keys of the Ingresses that use an auth URL, by its host and then its target.
+    private var authURLUsers: [String: [String: Set<String>]] = [:]
+    /// The hosts that changed since the last ``recompute()``.
+    private var changed: Set<String> = []
+
+    init(source: KubernetesSource, defaults: IngressDefaults) { (self.source, self.defaults) = (source, defaults) }
+
+    static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
+
+    // MARK: Changes
+
+    mutating func add(_ served: ServedIngress) {
+        for hostPath in Self.hostPaths(of: served) {
+            func insert(_ list: inout [ServedIngress]) {
+                list.insert(served, at: list.partitionPoint { served.isOlder(than: $0) })
+            }
+            if served.isCanary {
+                insert(&canaries[hostPath, default: []])
+            } else {
+                insert(&primaries[hostPath, default: []])
+            }
+        }
+        for (host, use) in Self.uses(of: served) {
+            hosts[host, default: IngressHost()].insert(use)
+            changed.insert(host)
+        }
+        if let url = authEndpoint(of: served) {
+            authURLUsers[url.host, default: [:]][url.path, default: []].insert(served.key)
+        }
+    }
+
+    /// Removes an Ingress that was added.
+    mutating func remove(_ served: ServedIngress) {
+        for hostPath in Self.hostPaths(of: served) {
+            func remove(_ list: inout [ServedIngress]?) {
+                list?.removeAll { $0 === served }
+                if list?.isEmpty == true { list = nil }
+            }
+            if served.isCanary { remove(&canaries[hostPath]) } else { remove(&primaries[hostPath]) }
+        }
+        for (host, use) in Self.uses(of: served) {
+            hosts[host]?.remove(use)
+            changed.insert(host)
+        }
+        guard let url = authEndpoint(of: served) else { return }
+        authURLUsers[url.host]?[url.path]?.remove(served.key)
+        if authURLUsers[url.host]?[url.path]?.isEmpty == true { authURLUsers[url.host]?[url.path] = nil }
+        if authURLUsers[url.host]?.isEmpty == true { authURLUsers[url.host] = nil }
+    }
+
+    /// The keys of an Ingress's canaries or primaries, and of Ingresses whose auth URL it serves.
+    func relatedIngresses(of served: ServedIngress) -> [String] {
+        Self.hostPaths(of: served).flatMap { hostPath in
+            let asking = (authURLUsers[hostPath.host] ?? [:]).filter { target, _ in
+                guard target.hasPrefix(hostPath.path) else { return false }
+                // Ignore this path if a longer one in the same namespace matches the URL.
+                let longest = longestPath(for: HostPath(host: hostPath.host, path: target), in: served.namespace)
+                return longest?.path.text.count ?? 0 <= hostPath.path.count
+            }
+            return ((served.isCanary ? primaries[hostPath] : canaries[hostPath]) ?? []).map(\.key)
+                + asking.flatMap(\.value)
+        }
+    }
+
+    /// Recomputes the summaries of changed hosts.
+    ///
+    /// Returns the keys of the affected Ingresses.
+    mutating func recompute() -> Set<String> {
+        var (affected, others) = (Set<String>(), changed.filter { !$0.hasPrefix("*") })
+        var wildcards: Set<String> = []
+        for wildcard in changed.subtracting(others) {
+            let first = hosts[wildcard]?.summary.first
+            recompute(wildcard, affected: &affected)
+            if hosts[wildcard]?.summary.first != first { wildcards.insert(wildcard) }
+        }
+        if source.hasExclusiveHosts, !wildcards.isEmpty {
+            others.formUnion(hosts.keys.filter { wildcards.contains(Self.wildcard(above: $0)) })
+        }
+        for host in others { recompute(host, affected: &affected) }
+        changed = []
+        return affected
+    }
+
+    private mutating func recompute(_ name: String, affected: inout Set<String>) {
+        guard var host = hosts.removeValue(forKey: name) else { return }
+        let before = host.summary
+        let wildcard = name.isEmpty ? nil : hosts[Self.wildcard(above: name)]?.summary.first
+        host.summarize(isExclusive: source.hasExclusiveHosts, wildcard: wildcard)
+        if !host.claims.isEmpty { hosts[name] = host }
+        let after = host.summary
+        guard before != after else { return }
+        let hasOtherOwner = before.owner != after.owner
+        if hasOtherOwner { for keys in (authURLUsers[name] ?? [:]).values { affected.formUnion(keys) } }
+        for use in host.claims {
+            if hasOtherOwner, source.hasExclusiveHosts {
+                affected.formUnion([use.served.key] + relatedIngresses(of: use.served))
+            } else if before.hostInfo(for: use.served, hasTLS: use.hasTLS)
+                != after.hostInfo(for: use.served, hasTLS: use.hasTLS)
+            {
+                affected.insert(use.served.key)
+            }
+        }
+    }
+
+    private static func uses(of served: ServedIngress) -> [(host: String, use: IngressHost.Claim)] {
+        guard !served.isCanary else { return [] }
+        return served.hosts.map { ($0, IngressHost.Claim($0, by: served, isAlias: false)) }
+            + Set(served.extraHosts).map { ($0, IngressHost.Claim($0, by: served, isAlias: true)) }
+    }
+
+    /// The Ingress's paths, plus the root of each host if it has a default backend.
+    private static func hostPaths(of served: ServedIngress) -> Set<HostPath> {
+        let roots =
+            served.hasDefaultBackend && !served.isCanary ? served.hosts.map { HostPath(host: $0, path: "/") } : []
+        return Set(served.paths.map { HostPath(host: $0.host, path: $0.text) } + roots)
+    }
+
+    /// The host and target of the Ingress's auth URL, if any.
+    private func authEndpoint(of served: ServedIngress) -> HostPath? {
+        served.authService(defaults: defaults).map {
+            HostPath(host: $0.usesRequestHost ? served.hosts[0] : $0.host, path: $0.target)
+        }
+    }
+
+    // MARK: Queries, valid after `recompute()`
+
+    /// The other namespace that owns the host exclusively, or nil if this namespace may use it.
+    private func otherOwner(of host: String, than namespace: String) -> String? {
+        let owner = source.hasExclusiveHosts ? hosts[host]?.summary.owner : nil
+        return owner == namespace ? nil : owner
+    }
+
+    /// The translation context of an Ingress, except for Services and Secrets.
+    ///
+    /// `hasWildcardRoutes`: Whether any catch-all or wildcard routes exist.
+    func context(of served: ServedIngress, hasWildcardRoutes: Bool) -> IngressContext {
+        var context = IngressContext(served: served, defaults: defaults)
+        guard !served.isCanary else {
+            context.hasPrimary = Self.hostPaths(of: served).contains { path(at: $0, in: served.namespace) != nil }
+            return context
+        }
+        func note(_ host: String) {
+            context.hosts[host] = hosts[host]?.summary.hostInfo(for: served, hasTLS: served.tls(for: host) != nil)
+        }
+        for host in served.hosts {
+            context.deniedHosts[host] = otherOwner(of: host, than: served.namespace)
+            if context.deniedHosts[host] == nil { note(host) }
+        }
+        for alias in served.extraHosts where hosts[alias]?.summary.first?.served.key == served.key { note(alias) }
+        var seen: Set<String> = []
+        context.canaries = Self.hostPaths(of: served).filter { context.deniedHosts[$0.host] == nil }
+            .flatMap { canaries[$0] ?? [] }
+            .filter { $0.namespace == served.namespace && seen.insert($0.key).inserted }
+            .sorted { $0.isOlder(than: $1) }
+        context.authService = authEndpoint(of: served).flatMap { service(at: $0, for: served) }
+        context.hasWildcardRoutes = hasWildcardRoutes
+        return context
+    }
+
+    /// The oldest Ingress in the namespace that has the path and may use its host.
+    private func path(at hostPath: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
+    {
+        guard let all = primaries[hostPath], otherOwner(of: hostPath.host, than: namespace) == nil else { return nil }
+        for served in all where served.namespace == namespace {
+            guard let path = served.paths.first(where: { $0.host == hostPath.host && $0.text == hostPath.path }) else {
+                continue
+            }
+            return (served, path)
+        }
+        return nil
+    }
+
+    /// The longest path in the namespace that is a prefix of the URL.
+    private func longestPath(for url: HostPath, in namespace: String) -> (
+        served: ServedIngress, path: ServedIngress.Path
+    )? {
+        guard url.path.utf8.count <= Self.maxTargetLength else { return nil }
+        for end in url.path.indices.reversed() {
+            if let found = path(at: HostPath(host: url.host, path: String(url.path[...end])), in: namespace) {
+                return found
+            }
+        }
+        return nil
+    }
+
+    /// The Service behind a URL, if `served` may use it and its Ingress forwards requests unchanged.
+    private func service(at url: HostPath, for served: ServedIngress) -> ServicePort? {
+        guard let owner = hosts[url.host]?.summary.owner else { return nil }
+        // Other namespaces with a path on that host must not be able to hijack authentication.
+        let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace
+        guard let (other, path) = longestPath(for: url, in: namespace), other.key != served.key,
+            other.passesRequestsUnchanged, let service = path.backend.service
+        else { return nil }
+        return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)
+    }
+}
+
+extension ServedIngress {
+    /// This Ingress's path that equals a path of another Ingress.
+    func path(like other: Path) -> Path? { paths.first { $0.host == other.host && $0.text == other.text } }
+
+    /// Whether requests reach the backends over plain HTTP, without rewriting or authentication.
+    fileprivate var passesRequestsUnchanged: Bool {
+        let annotations = ingress.metadata.annotations ?? [:]
+        return ["rewrite-target", "backend-protocol", "auth-url", "auth-type"].allSatisfy {
+            annotations[IngressAnnotations.prefix + $0] == nil
+        }
+    }
+}

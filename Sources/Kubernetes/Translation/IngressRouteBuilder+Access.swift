@@ -1,0 +1,231 @@
+import ApusConfiguration
+import Base
+import Import
+
+/// The access rules and rate limits of an Ingress.
+struct IngressAccess {
+    /// The denied networks.
+    var denied: [Setting] = []
+    /// The only networks allowed.
+    ///
+    /// Empty for no restriction.
+    var allowed: [Setting] = []
+    /// The route's authentication setting.
+    var auth = Settings()
+    /// Whether authentication comes from the ConfigMap instead of the Ingress.
+    var isAuthGlobal = false
+    /// Whether either an allowed address or valid credentials are sufficient.
+    var satisfiesAny = false
+    var limits = Settings()
+
+    /// Applies the access rules to the target routes.
+    ///
+    /// `isACMEChallenge`: ACME challenge paths are exempt from global authentication.
+    func routes(_ targets: [Settings], at match: Settings, isACMEChallenge: Bool) -> [Settings] {
+        func rejection(of clients: Setting) -> Settings {
+            IngressRouteBuilder.route(match, ["match": ["client": clients], "respond": ["status": 403]])
+        }
+        func guarded(by keys: Settings) -> [Settings] {
+            targets.map { target in
+                var route = target
+                guard route["respond"] == nil else { return route }
+                route.fill(from: keys)
+                route.fill(from: limits)
+                return route
+            }
+        }
+        let auth = isACMEChallenge && isAuthGlobal ? Settings() : auth
+        let rejections = denied.isEmpty ? [] : [rejection(of: .list(denied))]
+        guard !allowed.isEmpty else { return rejections + guarded(by: auth) }
+        guard satisfiesAny, !auth.isEmpty else {
+            return rejections + [rejection(of: ["not": .list(allowed)])] + guarded(by: auth)
+        }
+        let known: Setting = ["match": ["client": .list(allowed)]]
+        return rejections + guarded(by: known.settings) + guarded(by: auth)
+    }
+}
+
+extension IngressRouteBuilder {
+    /// Reads all access rules.
+    ///
+    /// One that cannot be applied disables the Ingress.
+    func access() -> IngressAccess {
+        var access = IngressAccess()
+        access.denied = networks("denylist-source-range") + networks("block-cidrs")
+        let isNew = annotations.explicitValue("allowlist-source-range") != nil
+        access.allowed = networks(isNew ? "allowlist-source-range" : "whitelist-source-range")
+        access.satisfiesAny = annotations["satisfy"] == "any"
+        access.auth["basic_auth"] = basicAuth
+        access.isAuthGlobal = served.authURL == nil && access.auth.isEmpty
+        access.auth["forward_auth"] = forwardAuth
+        if access.auth.entries.count > 1 {
+            annotations.failClosed("auth-type", "basic and external authentication cannot be combined; remove one")
+        }
+        access.limits = limits
+        for name in ["configuration-snippet", "server-snippet"] {
+            guard let text = annotations[name] else { continue }
+            guard let snippet = NginxFragment.snippet(text) else {
+                annotations.failClosed(name, "is not valid nginx syntax; correct or remove it")
+                continue
+            }
+            guard snippet.restrictsAccess else { continue }
+            let lost = snippet.unsupportedDirectives.joined(separator: ", ")
+            annotations.failClosed(
+                name,
+                "may restrict access by \(lost), which is not applied; use annotations instead"
+            )
+        }
+        if ServedIngress.needsClientCertificates(annotations) {
+            annotations.failClosed(
+                "auth-tls-secret",
+                "client certificates can only be required per listener; remove it"
+            )
+        }
+        if let key = context.defaults.unsupportedAccessKey {
+            annotations.failClosed("configmap", "its key \(key) cannot be applied; have the node's operator remove it")
+        }
+        checkRewrite()
+        return access
+    }
+
+    private func networks(_ name: String) -> [Setting] {
+        annotations.list(name).compactMap { text in
+            guard let network = Self.network(text) else {
+                annotations.failClosed(name, "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it")
+                return nil
+            }
+            return .text(network)
+        }
+    }
+
+    /// A CIDR with its host bits cleared, or nil if it is invalid.
+    private static func network(_ text: String) -> String? {
+        let parts = text.split(separator: "/", omittingEmptySubsequences: false)
+        guard parts.count <= 2, let address = ScopedAddress(String(parts[0])), address.zone.isEmpty else { return nil }
+        let bits = address.bytes.count * 8
+        guard let length = parts.count == 2 ? Int(parts[1]) : bits, (0...bits).contains(length) else { return nil }
+        let bytes = address.bytes.enumerated().map { $1 & ~(0xFF >> max(0, length - 8 * $0)) }
+        return ScopedAddress(bytes: bytes).map { "\($0.text)/\(length)" }
+    }
+
+    /// Checks that a Secret is in the Ingress's namespace, and disables the Ingress if not.
+    func isInSameNamespace(_ name: String, of annotation: String) -> Bool {
+        let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
+        if !isOwn { annotations.failClosed(annotation, "names another namespace; copy the Secret into this one") }
+        return isOwn
+    }
+
+    private var basicAuth: Setting? {
+        guard let type = annotations["auth-type"] else { return nil }
+        guard type == "basic", let name = annotations["auth-secret"] else {
+            annotations.failClosed("auth-type", "must be basic, with a Secret in auth-secret; correct it")
+            return nil
+        }
+        guard isInSameNamespace(name, of: "auth-secret"), let secrets = context.secrets else { return nil }
+        let text = { (key: String) in String(decoding: secrets[name]?[key] ?? [], as: UTF8.self) }
+        var users = Settings()
+        if annotations["auth-secret-type"] == "auth-map" {
+            for user in secrets[name]?.keys ?? [] { users[[user]] = .text(text(user).trimmed) }
+        } else {
+            for line in text("auth").split(whereSeparator: \.isNewline).prefix(1_001) where !line.hasPrefix("#") {
+                let fields = line.split(separator: ":").map(\.trimmed)
+                if fields.count > 1, users[[fields[0]]] == nil { users[[fields[0]]] = .text(fields[1]) }
+            }
+        }
+        guard !users.isEmpty else {
+            annotations.failClosed("auth-secret", "the Secret is missing, or has no users in its key auth; create it")
+            return nil
+        }
+        var keys = Settings()
+        keys["users"] = .mapping(users)
+        keys["realm"] = annotations["auth-realm"].flatMap { $0.allSatisfy(\.isASCII) ? .text($0) : nil }
+        return .mapping(keys)
+    }
+
+    /// The `forward_auth` setting from `auth-url`.
+    private var forwardAuth: Setting? {
+        let isGlobal = served.authURL == nil
+        let prefix = isGlobal ? "global-" : ""
+        guard !isGlobal || annotations.bool("enable-global-auth") != false, let text = annotations[prefix + "auth-url"]
+        else { return nil }
+        guard let url = ServiceURL(text), !url.target.contains("$") else {
+            annotations.failClosed(prefix + "auth-url", "must be a URL without variables in its path; correct it")
+            return nil
+        }
+        var keys = Settings()
+        if let service = context.authService {
+            (pools["auth"], ports["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
+        } else {
+            keys["pool"] = addPool("auth", at: url, isFromOperator: isGlobal)
+            if ports["auth"] == nil { keys["host"] = .text(url.host) }
+        }
+        guard keys["pool"] != nil else {
+            let remedy = "use a Service in this namespace, or ask the operator to add the host to external_hosts"
+            annotations.failClosed(prefix + "auth-url", "points outside this namespace; \(remedy)")
+            return nil
+        }
+        keys["path"] = .text(url.target)
+        let copied = annotations.list(prefix + "auth-response-headers")
+        if !copied.isEmpty { keys["copy_headers"] = .list(copied.map(Setting.text)) }
+        keys["login_url"] = annotations.read(prefix + "auth-signin", expecting: "a URL with no variable but $host") {
+            Self.loginURL($0).map(Setting.text)
+        }
+        if keys["login_url"] != nil { (keys["login_for"], keys["return_to"]) = ("all", "url") }
+        return .mapping(keys)
+    }
+
+    /// The login URL without the `rd` parameter, which Apus adds.
+    private static func loginURL(_ text: String) -> String? {
+        guard let url = ServiceURL(text) else { return nil }
+        let parts = (url.usesRequestHost ? url.target : text).split(separator: "?", maxSplits: 1)
+        let query = parts.dropFirst().flatMap { $0.split(separator: "&") }.filter { !$0.hasPrefix("rd=") }
+        let location = parts[0] + (query.isEmpty ? "" : "?" + query.joined(separator: "&"))
+        return location.contains("$") ? nil : String(location)
+    }
+
+    private var limits: Settings {
+        var limits = Settings()
+        let except = networks("limit-whitelist") + networks("limit-allowlist")
+        let rates = [("limit-rps", 1), ("limit-rpm", 60)].compactMap { name, period in
+            annotations.integer(name, in: 0...1_000_000).flatMap { $0 > 0 ? (count: $0, period: period) : nil }
+        }
+        if let rate = rates.min(by: { $0.count * $1.period < $1.count * $0.period }) {
+            if rates.count > 1 { annotations.warn("limit-rpm", "cannot be combined with limit-rps; the lower applies") }
+            // nginx lets one more through than its burst.
+            let burst = rate.count * (annotations.integer("limit-burst-multiplier", in: 1...1_000) ?? 5) + 1
+            limits["rate_limit"] = [
+                "requests": "\(rate.count)", "per": "\(rate.period)s", "burst": "\(min(burst, 1_000_000))",
+            ]
+        }
+        if let count = annotations.integer("limit-connections", in: 0...1_000_000), count > 0 {
+            limits["client_limit.connections"] = "\(count)"
+        }
+        for entry in limits.entries where !except.isEmpty { limits[[entry.key, "except"]] = .list(except) }
+        if let global = globalLimit {
+            if rates.isEmpty {
+                limits["rate_limit"] = .mapping(global)
+            } else {
+                annotations.warn("global-rate-limit", "has no effect: limit-rps and limit-rpm count on all nodes")
+            }
+        }
+        return limits
+    }
+
+    /// The limit that ingress-nginx counted in memcached.
+    private var globalLimit: Settings? {
+        guard let count = annotations.integer("global-rate-limit", in: 1...1_000_000) else { return nil }
+        let window = annotations["global-rate-limit-window"]?.wholeMatch(of: #/[0-9]{1,5}[smh]/#)
+        guard let window else {
+            annotations.warn("global-rate-limit", "has no effect; set a global-rate-limit-window such as 1m")
+            return nil
+        }
+        var limit = Settings()
+        (limit["requests"], limit["per"]) = ("\(count)", .text(String(window.output)))
+        limit["key"] = annotations.read("global-rate-limit-key", expecting: "variables such as $http_x_api_key") {
+            NginxFragment.key($0).map(Setting.text)
+        }
+        let except = networks("global-rate-limit-ignored-cidrs")
+        if !except.isEmpty { limit["except"] = .list(except) }
+        return limit
+    }
+}

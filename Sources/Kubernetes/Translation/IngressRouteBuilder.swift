@@ -1,0 +1,242 @@
+import ApusConfiguration
+import Base
+import Import
+
+/// Translates one Ingress into routes, pools and certificates, by the rules of ingress-nginx.
+final class IngressRouteBuilder {
+    /// A listener that gets the routes.
+    struct Listener: Equatable, Sendable {
+        var name: String
+        var isSecure: Bool
+        /// Whether the listener has `tls: auto`.
+        var ordersCertificates = false
+    }
+
+    /// The ACME HTTP-01 challenge path, which ingress-nginx does not redirect to HTTPS.
+    static let challengePath = "/.well-known/acme-challenge"
+
+    let context: IngressContext
+    let source: KubernetesSource
+    let annotations: IngressAnnotations
+    var pools = Settings()
+    /// The Service port of each pool.
+    var ports: [String: ServicePort] = [:]
+    /// The pools for the Ingress's paths that use TLS.
+    var tlsPools: [String] = []
+    private var writtenPaths: [String: String] = [:]
+
+    var served: ServedIngress { context.served }
+
+    init(_ context: IngressContext, source: KubernetesSource) {
+        (self.context, self.source) = (context, source)
+        annotations = IngressAnnotations(
+            context.served.ingress.metadata.annotations ?? [:],
+            of: context.served.origin,
+            defaults: context.defaults.values
+        )
+    }
+
+    func translate(for listeners: [Listener]) -> TranslatedConfig {
+        annotations.reportUnsupported()
+        var settings = Settings()
+        if served.isCanary {
+            if !context.hasPrimary {
+                annotations.reportError("canary", "no other Ingress of this namespace has one of its hosts and paths")
+            }
+        } else {
+            let routes = self.routes()
+            for listener in listeners where !routes.isEmpty {
+                let own = routes.compactMap { listener.isSecure ? $0.secure : $0.plain }
+                settings[["listeners", listener.name, "routes"]] = .list(own.map(Setting.mapping))
+            }
+        }
+        if annotations.isDisabled { (pools, ports) = (Settings(), [:]) }
+        if !pools.isEmpty { settings["pools"] = .mapping(pools) }
+        var fragment = ConfigurationFragment(origin: served.origin, created: served.created, settings: settings)
+        // Namespaces contain no dots, so the scope is unique.
+        fragment.explicitScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
+        (fragment.source, fragment.sharesLimits) = (.kubernetes, true)
+        (fragment.backendLists, fragment.originalPaths) = (ports.mapValues(\.name), writtenPaths)
+        if let trust = backendTrust {
+            for pool in tlsPools { fragment.backendTrust[pool] = trust }
+        }
+        addCertificates(to: &fragment, canOrder: listeners.contains(where: \.ordersCertificates))
+        return TranslatedConfig(fragments: [fragment], diagnostics: annotations.diagnostics, ports: Array(ports.values))
+    }
+
+    /// Truncates a name to `length` bytes, appending a hash to keep it unique.
+    static func shortened(_ name: String, to length: Int) -> String {
+        guard name.utf8.count > length else { return name }
+        // Kubernetes names contain no underscore.
+        return "\(name.prefix(length - 17))_\(String(HashMixer.hash(name), radix: 16))"
+    }
+
+    // MARK: Routes
+
+    /// A route's variants for plaintext and TLS listeners.
+    ///
+    /// Nil omits the route there.
+    private typealias Variants = (plain: Settings?, secure: Settings?)
+
+    private func routes() -> [Variants] {
+        for (host, owner) in context.deniedHosts.sorted(by: { $0.key < $1.key }) {
+            let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
+            annotations.reportError("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
+        }
+        let rules = RouteRules(access: access(), forwarding: proxySettings(), responseHeaders: responseHeaders())
+        var routes: [Variants] = []
+        for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
+            guard host.isEmpty || NameSyntax.isDomain(String(host.trimmingPrefix("*."))) else {
+                annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
+                continue
+            }
+            if let disabledBy = hostInfo.disabledBy, disabledBy != served.key {
+                annotations.reportError(
+                    "spec.rules",
+                    "\(host) returns 503 because a rule of \(disabledBy) cannot be applied"
+                )
+            }
+            routes += self.routes(of: host, hostInfo, by: rules)
+        }
+        return routes
+    }
+
+    /// The annotation settings shared by all routes.
+    private struct RouteRules {
+        var access: IngressAccess
+        /// The settings for proxy routes.
+        var forwarding: Settings
+        /// The `response_headers` for plaintext and TLS listeners.
+        var responseHeaders: (plain: Setting?, secure: Setting?)
+    }
+
+    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: RouteRules) -> [Variants] {
+        let whole = Self.match(host)
+        func both(_ route: Settings) -> Variants { (route, route) }
+        if host == served.wwwRedirectHost, !served.hosts.contains(host) {
+            return [both(Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]]))]
+        }
+        var routes: [Variants] = []
+        if let root = annotations.read("app-root", expecting: "a path", { $0.hasPrefix("/") && $0 != "/" ? $0 : nil }),
+            let target = NginxFragment.redirect(to: root, status: 302, hasGroups: false)
+        {
+            var match = whole
+            match["path"] = "/"
+            routes.append(both(Self.route(match, .mapping(target))))
+        }
+        let named = served.hosts.contains(host) ? host : served.hosts[0]
+        var paths = served.paths.filter { $0.host == named }
+        if !hostInfo.hasRoot, hostInfo.isFallback, let backend = served.ingress.spec.defaultBackend {
+            paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
+        } else if !hostInfo.hasRoot, !hostInfo.hasFallback, hostInfo.isFirst, !host.isEmpty, context.hasWildcardRoutes {
+            routes.append(both(Self.route(whole, ["respond": ["status": 404]])))
+        }
+        for path in paths {
+            let match = self.match(path, in: whole, hostInfo)
+            let isForced = annotations.bool("force-ssl-redirect") == true
+            if isForced || hostInfo.isSecured && annotations.bool("ssl-redirect") != false,
+                !path.text.hasPrefix(Self.challengePath)
+            {
+                routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
+            }
+            let isClosed = annotations.isDisabled || hostInfo.disabledBy != nil
+            for route in isClosed ? [Self.route(match, Self.unavailable)] : self.routes(of: path, match, by: rules) {
+                var (plain, secure) = (route, route)
+                (plain["response_headers"], secure["response_headers"]) = rules.responseHeaders
+                routes.append((plain, secure))
+            }
+        }
+        return routes
+    }
+
+    private func routes(of path: ServedIngress.Path, _ match: Settings, by rules: RouteRules) -> [Settings] {
+        if let redirect { return [Self.route(match, .mapping(redirect))] }
+        var forwarding = rules.forwarding
+        forwarding.fill(from: rewrite(of: path))
+        let targets = self.targets(of: path).map { target in
+            var route = Self.route(match, target)
+            if route["respond"] == nil { route.fill(from: forwarding) }
+            return route
+        }
+        return rules.access.routes(targets, at: match, isACMEChallenge: path.text.hasPrefix(Self.challengePath))
+    }
+
+    static let unavailable: Setting = [
+        "respond": ["status": 503, "body": .text(ConfigurationFragment.blockedRouteBody)]
+    ]
+
+    /// Builds a route from a match and settings, which may add further conditions.
+    static func route(_ match: Settings, _ keys: Setting) -> Settings {
+        var route = match.isEmpty ? Settings() : Settings(entries: [.init(key: "match", value: .mapping(match))])
+        route.fill(from: keys.settings)
+        return route
+    }
+
+    private var redirectStatus: Setting {
+        let status = annotations.read("http-redirect-code", expecting: "301, 302, 307 or 308") { text in
+            ["301", "302", "307", "308"].contains(text) ? text : nil
+        }
+        return .text(status ?? "308")
+    }
+
+    // MARK: Conditions
+
+    private static func match(_ host: String) -> Settings {
+        var match = Settings()
+        if !host.isEmpty { match["host"] = .text(host) }
+        // An Ingress wildcard matches exactly one label.
+        if host.hasPrefix("*.") {
+            match["headers.host.regex"] = .text("(?i)[^.]+\(Pattern.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?")
+        }
+        return match
+    }
+
+    /// The match for a path.
+    ///
+    /// If any Ingress on the host enables regexes, all paths become case-insensitive regexes.
+    private func match(_ path: ServedIngress.Path, in host: Settings, _ hostInfo: IngressHostInfo) -> Settings {
+        var match = host
+        let asRegex = hostInfo.usesRegex
+        // Escape paths not written as regexes, so that another namespace cannot make them invalid.
+        let isWritten = served.usesRegex || path.kind == .stringPrefix && hostInfo.namespaceUsesRegex
+        let body = isWritten ? path.text : Pattern.escaped(path.text)
+        if asRegex || path.kind == .stringPrefix && !path.isRoot {
+            let regex = "\(asRegex ? "(?i)" : "")(?:\(body)).*"
+            match["path_regex"] = .text(regex)
+            writtenPaths[regex] = path.text
+        } else {
+            match[path.kind == .exact ? "path" : "path_prefix"] = .text(path.text)
+        }
+        return match
+    }
+
+    // MARK: Certificates
+
+    private func addCertificates(to fragment: inout ConfigurationFragment, canOrder: Bool) {
+        fragment.acmeHosts = []
+        let isManaged = served.ingress.metadata.annotations?.keys.contains {
+            $0.hasPrefix("cert-manager.io/") || $0 == "kubernetes.io/tls-acme"
+        }
+        for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
+            guard let tls = served.tls(for: host) else { continue }
+            if let owner = hostInfo.tlsOwner {
+                annotations.warn("spec.tls", "is not used for \(host), which the namespace \(owner) had first")
+                continue
+            }
+            guard hostInfo.hasCertificate, let secrets = context.secrets else { continue }
+            if var certificate = tls.secretName.flatMap({ secrets[$0]?.certificate }) {
+                if let index = fragment.certificates.firstIndex(where: { $0.name == certificate.name }) {
+                    fragment.certificates[index].hosts.append(host)
+                } else {
+                    certificate.hosts = [host]
+                    fragment.certificates.append(certificate)
+                }
+            } else if canOrder, isManaged != true, !host.hasPrefix("*") {
+                fragment.acmeHosts?.append(host)
+            } else if let name = tls.secretName {
+                let message = "the Secret \(name) is missing or has no tls.crt and tls.key"
+                annotations.warn("spec.tls", "\(message); the default certificate is served instead")
+            }
+        }
+    }
+}

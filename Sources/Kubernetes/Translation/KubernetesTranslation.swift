@@ -1,0 +1,91 @@
+import ApusConfiguration
+
+/// The translated output of one Ingress, of all Gateway API objects, or of the operator's objects.
+struct TranslatedConfig: Sendable {
+    var fragments: [ConfigurationFragment] = []
+    var diagnostics: [FragmentError] = []
+    /// The Service ports whose endpoints the pools need.
+    var ports: [ServicePort] = []
+}
+
+/// The combined output of all objects.
+///
+/// Copies are cheap and share unchanged data.
+struct KubernetesTranslation: Sendable {
+    /// A Service port and its reference count.
+    struct PortUse: Equatable, Sendable {
+        let port: ServicePort
+        var count = 0
+    }
+
+    /// Records a contribution's entries, so that they can be removed later.
+    struct Receipt: Sendable {
+        fileprivate var origins: [String] = []
+        fileprivate var ports: [ServicePort] = []
+
+        /// Creates an empty receipt.
+        init() {}
+    }
+
+    /// The sort order of a contribution's errors.
+    enum Rank: Comparable, Sendable {
+        case operators
+        case ingress(FragmentAge)
+        case gateways
+    }
+
+    private struct RankedDiagnostics: Equatable, Sendable {
+        let rank: Rank
+        let diagnostics: [FragmentError]
+    }
+
+    /// The ports in use, by backend list name.
+    private(set) var ports = ShardedTable<PortUse>()
+    /// The keys of the served Ingresses, each mapped to itself.
+    var served = ShardedTable<String>()
+    /// Pending writes of Gateway API statuses and Gateway Services.
+    var writes: [any PendingWrite] = []
+    private var fragments = FragmentTable()
+    /// The errors by contribution name.
+    private var diagnostics = ShardedTable<RankedDiagnostics>()
+    /// The cached, sorted errors.
+    ///
+    /// Nil after a change.
+    private var listedDiagnostics: [FragmentError]?
+
+    /// Replaces the contribution with this name.
+    ///
+    /// An empty one removes it.
+    ///
+    /// `old`: The previous receipt, which is updated in place.
+    mutating func replace(_ old: inout Receipt, by new: TranslatedConfig, named name: String, rank: Rank) {
+        let kept = Set(new.fragments.map(\.origin))
+        for origin in old.origins where !kept.contains(origin) { fragments[origin] = nil }
+        for fragment in new.fragments { fragments[fragment.origin] = fragment }
+        var differences: [ServicePort: Int] = [:]
+        for port in old.ports { differences[port, default: 0] -= 1 }
+        for port in new.ports { differences[port, default: 0] += 1 }
+        for (port, difference) in differences where difference != 0 {
+            var use = ports[port.name] ?? PortUse(port: port)
+            use.count += difference
+            ports[port.name] = use.count > 0 ? use : nil
+        }
+        let ranked = new.diagnostics.isEmpty ? nil : RankedDiagnostics(rank: rank, diagnostics: new.diagnostics)
+        if ranked != diagnostics[name] { (diagnostics[name], listedDiagnostics) = (ranked, nil) }
+        (old.origins, old.ports) = (new.fragments.map(\.origin), new.ports)
+    }
+
+    /// Sorts the errors.
+    ///
+    /// Call this after a batch of changes.
+    mutating func finish() {
+        listedDiagnostics = listedDiagnostics ?? diagnostics.sorted { $0.rank < $1.rank }.flatMap(\.diagnostics)
+    }
+
+    /// As of the last ``finish()``.
+    var state: SourceState {
+        var state = SourceState(diagnostics: listedDiagnostics ?? [])
+        state.fragments = fragments
+        return state
+    }
+}

@@ -1,0 +1,106 @@
+import CNGHTTP2
+
+/// The libnghttp2 callbacks and options shared by all sessions.
+///
+/// The library copies both when a session is created.
+enum NGHTTP2Callbacks {
+    /// Immutable after creation and never freed.
+    nonisolated(unsafe) static let options: OpaquePointer? = {
+        var options: OpaquePointer?
+        nghttp2_option_new(&options)
+        // Send WINDOW_UPDATE only after the data has been consumed.
+        nghttp2_option_set_no_auto_window_update(options, 1)
+        // Headers are validated during translation to HTTP/1.1, so that a malformed request gets a response.
+        nghttp2_option_set_no_http_messaging(options, 1)
+        // Otherwise it retains as many closed streams as may be open, for priorities: 30 KiB per connection after a
+        // page load.
+        nghttp2_option_set_no_closed_streams(options, 1)
+        // Enough for the largest heads that can be configured. The library counts a frame again for each read that ends within
+        // the frame's header.
+        nghttp2_option_set_max_send_header_block_length(options, 2 << 20)
+        nghttp2_option_set_max_continuations(options, 2 * (1 << 20) / 16_384)
+        // Effectively unlimited, because ``RapidResetLimiter`` enforces a limit that also credits completed requests.
+        nghttp2_option_set_stream_reset_rate_limit(options, 1 << 30, 1 << 20)
+        return options
+    }()
+
+    /// Immutable after creation and never freed.
+    nonisolated(unsafe) static let callbacks: OpaquePointer? = {
+        var callbacks: OpaquePointer?
+        nghttp2_session_callbacks_new(&callbacks)
+        nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks) { _, head, userData in
+            guard let head else { return 0 }
+            return session(userData) { $0.frameBegins(head.pointee) }
+        }
+        nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, userData in
+            guard let frame, frame.pointee.hd.type == UInt8(NGHTTP2_HEADERS.rawValue) else { return 0 }
+            return session(userData) { $0.sectionBegins(frame.pointee.headers) }
+        }
+        nghttp2_session_callbacks_set_on_header_callback(callbacks) {
+            _,
+            _,
+            name,
+            nameCount,
+            value,
+            valueCount,
+            flags,
+            userData in
+            session(userData) {
+                let name = UnsafeRawBufferPointer(start: name, count: nameCount)
+                $0.headerArrived(name, UnsafeRawBufferPointer(start: value, count: valueCount))
+                if flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 {
+                    $0.section?.stream.recordSensitiveHeader(name)
+                }
+            }
+            return 0
+        }
+        nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks) { _, frame, userData in
+            guard let frame else { return 0 }
+            return session(userData) { $0.frameArrived(frame) }
+        }
+        nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks) { _, _, stream, bytes, count, userData in
+            session(userData) { $0.dataArrived(stream, UnsafeRawBufferPointer(start: bytes, count: count)) }
+        }
+        nghttp2_session_callbacks_set_on_stream_close_callback(callbacks) { _, stream, code, userData in
+            session(userData) { $0.streamEnds(stream, code) }
+            return 0
+        }
+        nghttp2_session_callbacks_set_send_data_callback(callbacks) { _, _, frameHead, count, source, userData in
+            guard let frameHead, let owner = source?.pointee.ptr else { return 0 }
+            session(userData) { session in
+                stream(owner) { session.writeBody(of: $0, frameHead: frameHead, count: count) }
+            }
+            return 0
+        }
+        return callbacks
+    }()
+
+    /// The data provider for a stream's outbound body.
+    static func body(of stream: HTTP2Stream) -> nghttp2_data_provider {
+        nghttp2_data_provider(
+            source: nghttp2_data_source(ptr: Unmanaged.passUnretained(stream).toOpaque()),
+            read_callback: { _, _, _, most, flags, source, _ in
+                guard let flags, let owner = source?.pointee.ptr else { return 0 }
+                return Self.stream(owner) { $0.readBody(most, &flags.pointee) }
+            }
+        )
+    }
+
+    /// Calls `body` with a callback's session.
+    ///
+    /// No retain is needed, because the library's caller holds a reference.
+    @inline(__always)
+    private static func session<Result>(
+        _ userData: UnsafeMutableRawPointer?,
+        _ body: (HTTP2Session) -> Result
+    ) -> Result {
+        // Each session passes itself as the user data of the library's session.
+        Unmanaged<HTTP2Session>.fromOpaque(userData.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+    }
+
+    /// Calls `body` with a callback's stream, which its session retains until the library closes it.
+    @inline(__always)
+    private static func stream<Result>(_ owner: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result) -> Result {
+        Unmanaged<HTTP2Stream>.fromOpaque(owner)._withUnsafeGuaranteedRef(body)
+    }
+}

@@ -1,0 +1,142 @@
+import CNGHTTP2
+import HTTPWire
+
+/// Translates an HTTP/1.1 head serialized by the proxy into an ``OutboundHeaderList``.
+///
+/// The strict parser has already validated it. Only the proxy's exact output format is accepted.
+struct OutboundHead {
+    /// How the body is delimited.
+    enum Framing: Equatable {
+        /// No header indicates a body.
+        case none
+        case length(UInt64)
+        case chunked
+    }
+
+    /// The head's length in bytes, including the empty line.
+    private(set) var length = 0
+    private(set) var framing = Framing.none
+    private(set) var status = 0
+    /// Whether this is a HEAD request, whose response has no body.
+    private(set) var isHead = false
+    /// The requested protocol upgrade, if any.
+    private(set) var upgradeRequest: UpgradeRequest?
+    /// The first entry of the table that is used.
+    private(set) var firstHeader = 0
+
+    // Collected while reading the headers.
+    private var host = UnsafeRawBufferPointer(start: nil, count: 0)
+    private var clientScheme = UnsafeRawBufferPointer(start: nil, count: 0)
+    private var upgrade: UnsafeRawBufferPointer?
+    private var key: WebSocketKey?
+    private var isGRPC = false
+
+    /// Translates a response head; nil if it is malformed.
+    ///
+    /// `isGRPC` marks the response to a gRPC call.
+    init?(response text: UnsafeRawBufferPointer, to table: OutboundHeaderList, isGRPC: Bool) {
+        table.clear(reserving: 1)
+        var lines = CRLFLineReader(text)
+        guard let line = lines.next(), line.count >= 12, line.begins(with: "HTTP/1.1 ") else { return nil }
+        let status = UnsafeRawBufferPointer(rebasing: line[9..<12])
+        self.status = status.reduce(0) { $0 * 10 + Int($1 &- 0x30) }
+        // HTTP/2 accepts an upgrade with status 200 and no Sec-WebSocket-Accept (RFC 8441 section 5).
+        let isUpgrade = self.status == 101
+        table.set(0, UnsafeRawBufferPointer(":status"), isUpgrade ? UnsafeRawBufferPointer("200") : status)
+        while let line = lines.next() {
+            guard !line.isEmpty else {
+                self.length = lines.position
+                return
+            }
+            guard let header = SerializedHeader(line) else { return nil }
+            if isUpgrade, ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("sec-websocket-accept")) {
+                continue
+            }
+            // A failed gRPC call gets a trailers-only response, which should have no Content-Length.
+            if isGRPC, KnownHeader(header.name) == .contentLength, header.value.equals("0") {
+                self.framing = .length(0)
+                continue
+            }
+            self.add(header, to: table)
+        }
+        return nil
+    }
+
+    /// Translates a request head; nil if it is malformed.
+    ///
+    /// `scheme` is used if X-Forwarded-Proto is absent.
+    init?(request text: UnsafeRawBufferPointer, to table: OutboundHeaderList, scheme: StaticString) {
+        // Reserve the pseudo-headers, four of which are always present.
+        table.clear(reserving: 5)
+        var lines = CRLFLineReader(text)
+        guard let line = lines.next(), let methodEnd = line.firstIndex(of: 0x20),
+            let targetEnd = line.lastIndex(of: 0x20), methodEnd < targetEnd
+        else { return nil }
+        let method = UnsafeRawBufferPointer(rebasing: line[..<methodEnd])
+        let target = UnsafeRawBufferPointer(rebasing: line[(methodEnd + 1)..<targetEnd])
+        self.isHead = method.equals("HEAD")
+        while let line = lines.next() {
+            guard !line.isEmpty else {
+                self.length = lines.position
+                break
+            }
+            guard let header = SerializedHeader(line) else { return nil }
+            self.add(header, to: table)
+        }
+        guard self.length > 0 else { return nil }
+        // Some gRPC implementations reject calls without this header.
+        if self.isGRPC { table.add(UnsafeRawBufferPointer("te"), UnsafeRawBufferPointer("trailers")) }
+        if let upgrade = self.upgrade {
+            self.upgradeRequest = UpgradeRequest(name: String(decoding: upgrade, as: UTF8.self), key: self.key)
+            table.remove("content-length")
+            table.set(0, UnsafeRawBufferPointer(":method"), UnsafeRawBufferPointer("CONNECT"))
+            table.set(1, UnsafeRawBufferPointer(":protocol"), upgrade)
+        } else {
+            self.firstHeader = 1
+            table.set(1, UnsafeRawBufferPointer(":method"), method)
+        }
+        let hasForwardedScheme = self.clientScheme.equals("https") || self.clientScheme.equals("http")
+        table.set(
+            2,
+            UnsafeRawBufferPointer(":scheme"),
+            hasForwardedScheme ? self.clientScheme : UnsafeRawBufferPointer(scheme)
+        )
+        table.set(3, UnsafeRawBufferPointer(":authority"), self.host)
+        table.set(4, UnsafeRawBufferPointer(":path"), target)
+    }
+
+    /// Adds a header unless it is hop-by-hop, and records what it says about the message.
+    private mutating func add(_ header: SerializedHeader, to table: OutboundHeaderList) {
+        var isSensitive = false
+        switch KnownHeader(header.name) {
+        case .connection, .keepAlive, .proxyConnection, .te: return
+        case .transferEncoding:
+            self.framing = .chunked
+            return
+        case .upgrade:
+            self.upgrade = header.value
+            return
+        case .contentLength:
+            if let length = header.value.contentLength { self.framing = .length(length) }
+        case .host where self.status == 0:
+            self.host = header.value
+            return
+        case .xForwardedProto: self.clientScheme = header.value
+        case .authorization, .cookie, .setCookie: isSensitive = true
+        case .other: self.inspect(header)
+        default: break
+        }
+        table.add(header.name, header.value, isSensitive: isSensitive)
+    }
+
+    /// Records values such as the WebSocket key.
+    private mutating func inspect(_ header: SerializedHeader) {
+        switch header.name.count {
+        case 12 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("content-type")):
+            self.isGRPC = header.value.isGRPC
+        case 17 where ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("sec-websocket-key")):
+            self.key = WebSocketKey(String(decoding: header.value, as: UTF8.self))
+        default: break
+        }
+    }
+}

@@ -1,0 +1,196 @@
+import HTTPWire
+
+/// A request's header section, which becomes the head of an HTTP/1.1 request.
+final class RequestHeaderSection: HeaderSection {
+    /// Request metadata that the stream needs in addition to the head.
+    struct Metadata {
+        var body = InboundBodyFraming.none
+        /// Whether the method is HEAD, so the response has no body regardless of its headers.
+        var isHead = false
+        var isGRPC = false
+        /// Whether this is an extended CONNECT (RFC 8441), the equivalent of an HTTP/1.1 Upgrade.
+        var isExtendedConnect = false
+        /// The generated WebSocket key that the backend must accept.
+        var key: WebSocketKey?
+    }
+
+    /// The ranges of the pseudo-header values in ``pseudoText``.
+    private struct PseudoHeaders {
+        var method: ByteRange?
+        var scheme: ByteRange?
+        var authority: ByteRange?
+        var path: ByteRange?
+        var upgradeProtocol: ByteRange?
+
+        mutating func record(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(HeaderSectionError) {
+            if name.equals(":method") {
+                try Self.set(&self.method, value)
+            } else if name.equals(":path") {
+                try Self.set(&self.path, value)
+            } else if name.equals(":scheme") {
+                try Self.set(&self.scheme, value)
+            } else if name.equals(":authority") {
+                try Self.set(&self.authority, value)
+            } else if name.equals(":protocol") {
+                try Self.set(&self.upgradeProtocol, value)
+            } else {
+                throw .unknownPseudoHeader
+            }
+        }
+
+        private static func set(_ header: inout ByteRange?, _ value: ByteRange) throws(HeaderSectionError) {
+            guard header == nil else { throw .repeatedPseudoHeader }
+            header = value
+        }
+    }
+
+    private var text = ReusableByteBuffer()
+    private var pseudoText = ReusableByteBuffer(capacity: 256)
+    private var pseudo = PseudoHeaders()
+    /// The joined cookies.
+    ///
+    /// HTTP/2 may split them over several headers, but HTTP/1.1 may not (RFC 9113 section 8.2.3).
+    private var cookies = ReusableByteBuffer(capacity: 256)
+    private var hasRequestLine = false
+    private var length: UInt64?
+    /// Whether servers expect a Content-Length even for an empty body (RFC 9110 section 8.6).
+    private var methodImpliesBody = false
+    private var metadata = Metadata()
+    private let randomWord: () -> UInt64
+
+    /// Creates a section.
+    ///
+    /// `randomWord` must return unpredictable bits.
+    init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
+
+    override func begin(limit: Int) {
+        super.begin(limit: limit)
+        self.text.clear()
+        self.pseudoText.clear()
+        self.cookies.clear()
+        self.pseudo = PseudoHeaders()
+        self.metadata = Metadata()
+        self.hasRequestLine = false
+        self.length = nil
+        self.methodImpliesBody = false
+    }
+
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+        if name.first == UInt8(ascii: ":") {
+            guard !self.hasRequestLine else { throw .misplacedPseudoHeader }
+            try self.addPseudo(name, value)
+            return
+        }
+        if !self.hasRequestLine { try self.writeRequestLine() }
+        let isTooLong = self.text.count + self.cookies.count >= self.limit
+        switch try KnownHeader(checking: name, value) {
+        case .te:
+            // TE is hop-by-hop and is not forwarded. Every HTTP/2 hop supports trailers.
+            guard ASCII.equals(value, lowercase: UnsafeRawBufferPointer("trailers")) else {
+                throw .connectionSpecificHeader
+            }
+        case .host where self.pseudo.authority != nil:
+            guard self.isAuthority(value) else { throw .differingHosts }
+        case .contentLength:
+            guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
+            self.length = length
+        case _ where isTooLong: break
+        case .cookie:
+            if self.cookies.count > 0 { self.cookies.append("; ") }
+            self.cookies.append(value)
+        default:
+            if name.equals("content-type") { self.metadata.isGRPC = value.isGRPC }
+            // Drop a client-supplied key, which would conflict with the generated one.
+            if self.metadata.isExtendedConnect, name.equals("sec-websocket-key") { return }
+            self.text.appendLine(name, value)
+        }
+    }
+
+    private func addPseudo(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+        guard HeaderSyntax.isValidValue(value) else { throw .malformedValue }
+        let start = self.pseudoText.count
+        try self.pseudo.record(name, ByteRange(from: start, to: start + value.count))
+        self.pseudoText.append(value)
+    }
+
+    private func isAuthority(_ host: UnsafeRawBufferPointer) -> Bool {
+        let text = self.pseudoText.bytes
+        guard let authority = self.pseudo.authority?.slice(of: text), let scheme = self.pseudo.scheme?.slice(of: text)
+        else {
+            return false
+        }
+        return ASCII.equalsIgnoringCase(authority.withoutPort(of: scheme), host.withoutPort(of: scheme))
+    }
+
+    /// Writes the request line and Host.
+    private func writeRequestLine() throws(HeaderSectionError) {
+        self.hasRequestLine = true
+        let text = self.pseudoText.bytes
+        guard let method = self.pseudo.method?.slice(of: text) else { throw .missingPseudoHeader }
+        let upgradeProtocol = self.pseudo.upgradeProtocol?.slice(of: text)
+        guard !method.equals("CONNECT") || upgradeProtocol != nil else { throw .connectUnsupported }
+        guard let scheme = self.pseudo.scheme?.slice(of: text), let path = self.pseudo.path?.slice(of: text) else {
+            throw .missingPseudoHeader
+        }
+        guard HeaderSyntax.isToken(method) else { throw .malformedMethod }
+        guard scheme.equals("https") || scheme.equals("http") else { throw .unknownScheme }
+        // An absolute URI here could name a different host from the one used for routing.
+        let isRooted = path.first == UInt8(ascii: "/") || (path.equals("*") && method.equals("OPTIONS"))
+        guard isRooted, HeaderSyntax.isValidTarget(path) else { throw .malformedPath }
+        self.metadata.isHead = method.equals("HEAD")
+        self.methodImpliesBody = method.equals("POST") || method.equals("PUT") || method.equals("PATCH")
+        if upgradeProtocol == nil { self.text.append(method) } else { self.text.append("GET") }
+        self.text.append(" ")
+        self.text.append(path)
+        self.text.append(" HTTP/1.1\r\n")
+        if let authority = self.pseudo.authority?.slice(of: text) {
+            guard !authority.isEmpty else { throw .missingPseudoHeader }
+            self.text.appendLine(UnsafeRawBufferPointer("Host"), authority)
+        }
+        if let upgradeProtocol { try self.writeUpgrade(for: upgradeProtocol, method: method) }
+    }
+
+    private func writeUpgrade(for name: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer)
+        throws(HeaderSectionError)
+    {
+        guard method.equals("CONNECT") else { throw .unknownPseudoHeader }
+        // Allow one name with an optional version. A list would request several protocols (RFC 9110 section 7.8).
+        let parts = name.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
+        guard parts.allSatisfy({ HeaderSyntax.isToken(UnsafeRawBufferPointer(rebasing: $0)) }) else {
+            throw .malformedValue
+        }
+        self.metadata.isExtendedConnect = true
+        // If the backend declines the upgrade, the client's next bytes are not a request, so close afterwards.
+        self.text.append("Connection: close, Upgrade\r\n")
+        self.text.appendLine(UnsafeRawBufferPointer("Upgrade"), name)
+        guard ASCII.equals(name, lowercase: UnsafeRawBufferPointer("websocket")) else { return }
+        let key = WebSocketKey((self.randomWord(), self.randomWord()))
+        self.text.append("Sec-WebSocket-Key: ")
+        self.text.append(string: key.value)
+        self.text.append("\r\n")
+        self.metadata.key = key
+    }
+
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
+        if !self.hasRequestLine { try self.writeRequestLine() }
+        if self.cookies.count > 0 { self.text.appendLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes) }
+        if self.metadata.isExtendedConnect {
+            guard self.length == nil else { throw .malformedLength }
+            self.metadata.body = .tunnel
+        } else if let length = self.length {
+            if endsStream {
+                guard length == 0 else { throw .malformedLength }
+            } else {
+                self.metadata.body = .length(length)
+            }
+            self.text.appendContentLength(length)
+        } else if !endsStream {
+            self.metadata.body = .chunked
+            self.text.append("Transfer-Encoding: chunked\r\n")
+        } else if self.methodImpliesBody {
+            self.text.append("Content-Length: 0\r\n")
+        }
+        self.text.append("\r\n")
+        stream.requestArrived(self.metadata, head: self.text.bytes, endsStream: endsStream)
+    }
+}

@@ -1,0 +1,60 @@
+import ApusConfiguration
+import Gossip
+import Synchronization
+
+/// Forwards operators' backend additions and removals to service discovery.
+final class BackendListOverrideCache: Sendable {
+    /// A pool's parsed changes and the overrides they came from.
+    private struct Entry {
+        var overrides: [BackendOverride]
+        var additions: [BackendAddition]
+    }
+
+    private let entries = Mutex<[String: Entry]>([:])
+    private let changed: @Sendable ([String: [BackendAddition]]) -> Void
+
+    /// Creates a cache that calls `changed` with the additions and removals of all pools after each change.
+    init(changed: @escaping @Sendable ([String: [BackendAddition]]) -> Void) {
+        self.changed = changed
+    }
+
+    /// Applies the active overrides, which must be sorted by pool.
+    ///
+    /// Only changed pools are parsed again, because the others may have thousands of addresses.
+    func apply(_ overrides: [BackendOverride]) {
+        let additions: [String: [BackendAddition]]? = self.entries.withLock { entries in
+            var next: [String: Entry] = [:]
+            var rest = overrides.filter { $0.kind == .addition }[...]
+            var isChanged = false
+            while let pool = rest.first?.subject.pool {
+                let part = rest.prefix { $0.subject.pool == pool }
+                rest = rest.dropFirst(part.count)
+                if let known = entries[pool], known.overrides.elementsEqual(part) {
+                    next[pool] = known
+                } else {
+                    let additions = part.compactMap { BackendAddition($0) }
+                    next[pool] = Entry(overrides: Array(part), additions: additions)
+                    isChanged = true
+                }
+            }
+            guard isChanged || next.count != entries.count else { return nil }
+            entries = next
+            return next.mapValues(\.additions)
+        }
+        if let additions { self.changed(additions) }
+    }
+}
+
+extension BackendAddition {
+    /// Converts a presence override.
+    ///
+    /// Returns nil for an address format from a newer release.
+    fileprivate init?(_ backendOverride: BackendOverride) {
+        guard let address = try? Endpoint.parseBackend(backendOverride.subject.backend),
+            let value = backendOverride.value
+        else {
+            return nil
+        }
+        self.init(address: address, change: value == BackendOverride.removed ? .removed : .added(weight: Int(value)))
+    }
+}

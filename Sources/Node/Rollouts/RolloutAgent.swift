@@ -1,0 +1,249 @@
+import ApusConfiguration
+import Base
+import Control
+import Gossip
+import Logging
+import NIOConcurrencyHelpers
+import NIOPosix
+import Proxy
+import Rollouts
+
+/// Carries out rollouts on this node: validates revisions, serves the one assigned to its host, and reports its status.
+final class RolloutAgent: Sendable {
+    /// The sampling interval between rollouts, and the number of samples kept as the baseline.
+    private static let baseline = (interval: Duration.seconds(5), count: 60)
+    /// The delay before retrying a revision that failed to apply.
+    private static let retryDelay = Duration.seconds(10)
+
+    /// State used only by the ``run(_:)`` task.
+    private struct WorkerState {
+        var written: RolloutHistory?
+        var failed: (edition: Revision?, time: ContinuousClock.Instant)?
+        var former: SharedConfiguration.Selection?
+        /// The files unpacked to validate a rollout, kept until they are served.
+        var checked: (id: UInt64, edition: Revision, part: SharedFragment)?
+    }
+
+    let name: String
+    let bundles: BundleCache
+    private let store: RolloutStore?
+    private let parts: NodeComponents
+    private let rpc: MemberRPC
+    private let instance: Int
+    private let logger: Logger
+    private let state: NIOLockedValueBox<(standing: RolloutNodeStatus, counts: [NodeCondition], isCaughtUp: Bool)>
+    private let wakeups = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+
+    init(_ part: Node.ClusterContext, _ parts: NodeComponents) {
+        (self.parts, self.rpc, self.instance, self.logger) = (
+            parts, part.rpc, part.instance ?? 1, part.logger
+        )
+        self.store = parts.configuration == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
+        self.bundles = BundleCache(store: self.store, rpc: part.rpc)
+        let info = Node.facts(part)
+        var status = RolloutNodeStatus()
+        (status.host, status.zone, status.processNonce) = (info.host, info.zone, .random(in: 1 ... .max))
+        (status.isParticipating, status.servedRevision) = (
+            self.store != nil, parts.configuration?.selection.withLockedValue { $0.revision }
+        )
+        (self.name, self.state) = (info.host, NIOLockedValueBox((status, [], false)))
+        if self.store != nil { parts.readiness.sharedConfiguration(isServed: false, "syncing with the cluster") }
+    }
+
+    var isParticipating: Bool { self.store != nil }
+
+    var status: RolloutNodeStatus {
+        var status = self.state.withLockedValue { $0.standing }
+        guard self.isParticipating else { return status }
+        (status.isReady, status.hasListeners) = (
+            self.parts.readiness.report.ready, !self.parts.reload.file.listeners.isEmpty
+        )
+        return status
+    }
+
+    func wake() { self.wakeups.continuation.yield() }
+
+    func untilJoined() async { await self.parts.readiness.untilStartupNotifiedOrShutdown() }
+
+    /// Records that the rollout history was synced from the members, or that none responds.
+    func caughtUp() {
+        self.state.withLockedValue { $0.isCaughtUp = true }
+        self.wake()
+    }
+
+    /// Runs until cancelled.
+    ///
+    /// `machine` returns the current rollout state.
+    func run(_ machine: @escaping @Sendable () -> RolloutStateMachine) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask {
+                var work = WorkerState(written: self.parts.configuration?.history)
+                for await _ in self.wakeups.stream where self.isParticipating && !self.parts.readiness.isShuttingDown {
+                    await self.reconcile(machine, &work)
+                }
+            }
+            var counted = ContinuousClock.now - Self.baseline.interval
+            while (try? await Task.sleep(for: self.isParticipating ? .milliseconds(250) : Self.baseline.interval))
+                != nil
+            {
+                let running = machine().history.current.flatMap { $0.state == .running ? $0 : nil }
+                let isDue = .now - counted >= Self.baseline.interval
+                if self.isParticipating, isDue || running != nil {
+                    await self.sampleCounters(isBaseline: running == nil)
+                }
+                guard isDue else { continue }
+                counted = .now
+                self.bundles.sweep(keeping: Set([running?.revision.hash].compactMap(\.self)))
+                self.wake()
+            }
+        }
+    }
+
+    /// Samples the data plane's counters.
+    ///
+    /// `isBaseline` is true while no rollout is running.
+    private func sampleCounters(isBaseline: Bool) async {
+        let readiness = self.parts.readiness
+        guard !readiness.isShuttingDown else { return }
+        let now = NodeCondition(
+            await self.parts.proxy.report(),
+            isHealthy: readiness.report.ready || readiness.isDraining
+        )
+        self.state.withLockedValue { state in
+            state.standing.current = now
+            guard isBaseline else { return }
+            state.counts = state.counts.suffix(Self.baseline.count - 1) + [now]
+            state.standing.baseline = now
+            state.standing.baseline.outcomes = now.outcomes - state.counts[0].outcomes
+        }
+    }
+
+    // MARK: Reconciliation
+
+    private func reconcile(_ machine: () -> RolloutStateMachine, _ work: inout WorkerState) async {
+        let (known, present) = (machine(), self.state.withLockedValue { $0 })
+        if known.history != work.written, let store = self.store {
+            let written: Void? = try? await NIOThreadPool.singleton.runIfActive {
+                try store.write(known.history, serving: present.standing.servedRevision)
+            }
+            if written != nil { work.written = known.history }
+        }
+        let isBackingOff =
+            work.failed.map { $0.edition == known.desiredRevision && .now - $0.time < Self.retryDelay } ?? false
+        if known.desiredRevision != present.standing.servedRevision, !isBackingOff {
+            let errors = await self.serve(known.desiredRevision, of: known.history.current, &work)
+            work.failed = errors.isEmpty ? nil : (known.desiredRevision, .now)
+            self.state.withLockedValue { state in
+                state.standing.errors = Self.shortened(errors)
+                if let running = known.running, running.revision == known.desiredRevision {
+                    state.standing.validatedRolloutID = running.id
+                }
+            }
+        }
+        self.updateReadiness(wanted: machine().desiredRevision)
+        guard let running = machine().running, running.step == 0, self.status.validatedRolloutID != running.id else {
+            return
+        }
+        let errors = await self.check(running, &work)
+        self.state.withLockedValue {
+            ($0.standing.validatedRolloutID, $0.standing.errors) = (running.id, Self.shortened(errors))
+        }
+    }
+
+    private static func shortened(_ errors: [String]) -> [String] {
+        errors.prefix(20).map { TextSanitizer.sanitize($0, maxBytes: 600) }
+    }
+
+    private func updateReadiness(wanted: Revision?) {
+        let (status, isCaughtUp) = (self.status, self.state.withLockedValue { $0.isCaughtUp })
+        guard isCaughtUp else { return }
+        let served =
+            status.servedRevision.map { "serves revision \($0.number)" }
+            ?? (status.hasListeners ? "serves its local file" : "waiting for the first rollout")
+        let lack =
+            status.servedRevision == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
+        self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && status.hasListeners, served + lack)
+    }
+
+    /// The members from which this node first tries to fetch a rollout's bundle.
+    private func sources(of rollout: Rollout?) -> [String] {
+        guard let rollout else { return [] }
+        let (hosts, able, own) = (Set(rollout.hosts), self.rpc.peers, self.rpc.localName)
+        let participants = self.rpc.liveMembers.filter { hosts.contains($0.metadata.host) }.map(\.identity.name)
+        let origin = (able + [own]).first { $0 == rollout.origin }
+        return BundleDistributionTree.sources(
+            for: own,
+            origin: origin,
+            participants: participants.filter(able.contains)
+        )
+    }
+
+    private func fragment(_ revision: Revision, of rollout: Rollout?) async throws(InvalidConfigurationError)
+        -> SharedFragment
+    {
+        guard let store = self.store,
+            let packed = await self.bundles.find(revision.hash, from: self.sources(of: rollout), timeout: .seconds(30))
+        else {
+            throw InvalidConfigurationError(["error: no member provided the files of revision \(revision.number)"])
+        }
+        do {
+            let part = try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: revision.hash) }
+            self.bundles.markStored(revision.hash)
+            return part
+        } catch {
+            throw error as? InvalidConfigurationError ?? InvalidConfigurationError(["error: \(error)"])
+        }
+    }
+
+    private func check(_ rollout: Rollout, _ work: inout WorkerState) async -> [String] {
+        let siblings = self.rpc.liveMembers.filter { $0.metadata.host == self.name }.map { Int($0.metadata.instance) }
+        do throws(InvalidConfigurationError) {
+            let part = try await self.fragment(rollout.revision, of: rollout)
+            work.checked = (rollout.id, rollout.revision, part)
+            let instances = (siblings + [self.instance]).max() ?? 1
+            let errors =
+                await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
+            // Show the original file names instead of the stored paths.
+            return errors.map { error in part.localPaths.reduce(error) { $0.replacing($1.value, with: $1.key) } }
+        } catch {
+            return error.lines
+        }
+    }
+
+    /// Switches the node to a revision, and returns the errors if that fails.
+    private func serve(_ revision: Revision?, of rollout: Rollout?, _ work: inout WorkerState) async -> [String] {
+        guard let configuration = self.parts.configuration else { return [] }
+        var next = SharedConfiguration.Selection(revision: revision)
+        do throws(InvalidConfigurationError) {
+            if let checked = work.checked.take(), checked.id == rollout?.id, checked.edition == revision {
+                next.part = checked.part
+            } else if let revision {
+                next.part = try await self.fragment(revision, of: rollout)
+            }
+        } catch {
+            return error.lines
+        }
+        if work.former?.revision == revision { next.former = work.former?.former }
+        var present = configuration.selection.withLockedValue { $0 }
+        let file = self.parts.reload.file
+        configuration.selection.withLockedValue { [next] in $0 = next }
+        let outcome = await self.parts.reload.run()
+        let errors: [String] =
+            switch outcome {
+            case .applied: []
+            case .rejected(let lines), .incomplete(let lines): lines
+            case .unavailable(let reason): ["error: \(reason)"]
+            }
+        next.former = nil
+        configuration.selection.withLockedValue { [next, present] in $0 = errors.isEmpty ? next : present }
+        if case .incomplete = outcome { _ = await self.parts.reload.run() }
+        guard errors.isEmpty else { return errors }
+        present.former = file
+        work.former = present
+        // Reset the baseline, so traffic under the previous revision does not count for the new one.
+        await self.sampleCounters(isBaseline: false)
+        self.state.withLockedValue { ($0.standing.servedRevision, $0.counts) = (revision, [$0.standing.current]) }
+        self.logger.notice("shared configuration applied", metadata: ["number": "\(revision?.number ?? 0)"])
+        return []
+    }
+}

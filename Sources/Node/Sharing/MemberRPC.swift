@@ -1,0 +1,103 @@
+import Cluster
+import Gossip
+import NIOConcurrencyHelpers
+import Statistics
+
+/// Topic-based request/response messaging between members.
+///
+/// Messages contain client addresses or secrets, so it is disabled in a cluster without a key.
+final class MemberRPC: Sendable {
+    /// A request type, sent as the first line of each request.
+    struct Topic: Hashable, Sendable {
+        fileprivate let line: [UInt8]
+        fileprivate let usesLongTimeout: Bool
+
+        /// Creates a topic.
+        ///
+        /// `usesLongTimeout` allows four seconds for large responses.
+        init(_ name: String, usesLongTimeout: Bool = false) {
+            (self.line, self.usesLongTimeout) = (Array("\(name) 1\n".utf8), usesLongTimeout)
+        }
+    }
+
+    private struct State {
+        var handlers: [Topic: @Sendable ([UInt8]) -> [UInt8]?] = [:]
+        var cluster: ClusterService?
+        var view: ClusterView?
+    }
+
+    private let configuredName: String
+    private let hasKey: Bool
+    private let state = NIOLockedValueBox(State())
+
+    init(node name: String, hasKey: Bool) { (self.configuredName, self.hasKey) = (name, hasKey) }
+
+    func use(_ cluster: ClusterService) { self.state.withLockedValue { $0.cluster = cluster } }
+
+    func apply(_ view: ClusterView) { self.state.withLockedValue { $0.view = view } }
+
+    /// Releases the cluster and the handlers to break their reference cycles.
+    func end() { self.state.withLockedValue { $0 = State() } }
+
+    // MARK: Members
+
+    /// The name by which the members know this node.
+    var localName: String { self.state.withLockedValue { $0.view?.local.name } ?? self.configuredName }
+
+    /// The other live members, sorted by name.
+    var liveMembers: [ClusterView.Member] {
+        guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
+        return view.live.filter { $0.identity.name != view.local.name }
+    }
+
+    /// The sorted names of the live members that can be called.
+    var peers: [String] {
+        self.liveMembers.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.topics }.map(\.identity.name)
+    }
+
+    /// Returns the names of the live members that did not respond.
+    func missing(among responders: some Sequence<String>) -> [String] {
+        Set(self.liveMembers.map(\.identity.name)).subtracting(responders).sorted()
+    }
+
+    // MARK: Requests
+
+    /// Registers a topic's handler, which runs on the gossip event loop and must not block.
+    func handle<Request: Packable & SendableMetatype, Response: Packable & SendableMetatype>(
+        _ topic: Topic,
+        by handler: @escaping @Sendable (Request) -> Response
+    ) {
+        self.state.withLockedValue { state in
+            state.handlers[topic] = { Packer.value(Request.self, in: $0).map { Packer.bytes(handler($0)) } }
+        }
+    }
+
+    /// Dispatches a request to its handler, or returns nil for an unknown topic.
+    func handle(_ request: [UInt8]) -> [UInt8]? {
+        let found = self.state.withLockedValue { $0.handlers.first { request.starts(with: $0.key.line) } }
+        guard self.hasKey, let (topic, handler) = found else { return nil }
+        return handler(Array(request.dropFirst(topic.line.count)))
+    }
+
+    /// Sends a request to the named members, or to all if `names` is nil, and returns the responses by member.
+    ///
+    /// An unresponsive member delays the result by up to one second, or four with a long timeout.
+    func call<Response: Packable>(
+        _ topic: Topic,
+        _ request: some Packable,
+        of names: [String]? = nil,
+        for type: Response.Type
+    ) async -> [String: Response] {
+        let targets = Set(self.peers).intersection(names ?? self.peers)
+        guard !targets.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
+        var responses: [String: Response] = [:]
+        for reply in await cluster.queryPeers(
+            topic.line + Packer.bytes(request),
+            of: targets,
+            waitsLonger: topic.usesLongTimeout
+        ) {
+            if case .responded(let bytes) = reply.outcome { responses[reply.member] = Packer.value(type, in: bytes) }
+        }
+        return responses
+    }
+}

@@ -1,0 +1,52 @@
+import Base
+import Proxy
+import ServiceLifecycle
+import SharedTables
+import Statistics
+
+/// Replicates OIDC sessions to other members, and selects the member that refreshes each session.
+final class OIDCSessionService: Service, OIDCSessionPeers {
+    private static let topic = MemberRPC.Topic("refresh")
+
+    private struct RefreshResponse: Packable, Sendable {
+        /// False if the member does not have the session's OIDC client configured.
+        var isAccepted = false
+        var records: [SharedTableRecord] = []
+
+        mutating func pack(_ packer: inout Packer) {
+            packer.flag(&self.isAccepted)
+            packer.list(&self.records)
+        }
+    }
+
+    let replicator: TableReplicator
+    private let signIns: OIDCSessionRegistry
+    private let rpc: MemberRPC
+
+    init(_ signIns: OIDCSessionRegistry, _ part: Node.ClusterContext) {
+        (self.signIns, self.rpc) = (signIns, part.rpc)
+        self.replicator = TableReplicator(signIns.table, name: "sessions", part)
+        part.rpc.handle(Self.topic) { (request: OIDCRefreshRequest) in
+            signIns.handleRefresh(request).map { RefreshResponse(isAccepted: true, records: $0) } ?? RefreshResponse()
+        }
+    }
+
+    func run() async throws {
+        self.signIns.setMembers(self)
+        defer { self.signIns.setMembers(nil) }
+        await cancelWhenGracefulShutdown { await self.replicator.run() }
+    }
+
+    func send(_ records: [SharedTableRecord]) async { await self.replicator.send(records) }
+
+    /// Delegates a refresh to the first responding member, in a per-session order on which all members agree.
+    func delegate(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]? {
+        func rank(_ name: String) -> UInt64 { HashMixer.combine(HashMixer.hash(name), session.low) }
+        let own = rank(self.rpc.localName)
+        for member in self.rpc.peers.filter({ rank($0) < own }).sorted(by: { rank($0) < rank($1) }) {
+            let response = await self.rpc.call(Self.topic, request, of: [member], for: RefreshResponse.self)[member]
+            if let response, response.isAccepted { return response.records }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,162 @@
+import ApusConfiguration
+import Base
+import Logging
+import NIOConcurrencyHelpers
+import NIOPosix
+import SharedTables
+import Statistics
+
+/// Replicates a shared table with the other members and persists it to disk.
+final class TableReplicator: Sendable {
+    /// The interval for pulling a member's changes and for writing the file.
+    private static let syncInterval = Duration.seconds(5)
+    /// Large files are written less often: the delay grows by one interval per this many bytes.
+    private static let bytesPerInterval = 1 << 20
+    private static let fileSizeMax = 256 << 20
+
+    private struct State {
+        var cursors: [String: SharedTableCursor] = [:]
+        /// The table's change count at the last write.
+        var written: UInt64 = 0
+        /// The file size at the last write.
+        var size = 0
+        var hasFailed = false
+    }
+
+    private let table: SharedTable
+    private let topics: (news: MemberRPC.Topic, changes: MemberRPC.Topic)
+    private let path: String
+    private let rpc: MemberRPC
+    private let logger: Logger
+    private let state = NIOLockedValueBox(State())
+    private let writers = AsyncSerialQueue()
+
+    /// Creates a replicator.
+    ///
+    /// `name`, such as `bans`, names both the file and the RPC topics.
+    init(_ table: SharedTable, name: String, _ part: Node.ClusterContext) {
+        (self.table, self.rpc, self.logger) = (table, part.rpc, part.logger)
+        self.topics = (.init("\(name) news"), .init("\(name) changes"))
+        self.path = "\(part.configuration.node.stateDirectory)/\(name)-\(PercentEncoding.encode(part.name)).bin"
+        self.rpc.handle(self.topics.news) { (page: SharedTablePage) in
+            table.merge(page.records, now: WallClock.milliseconds)
+            return NoContent()
+        }
+        self.rpc.handle(self.topics.changes) { (cursor: SharedTableCursor) in table.page(after: cursor) }
+    }
+
+    /// Loads the file before the node accepts requests.
+    func restore() async {
+        let (table, path) = (self.table, self.path)
+        let isRead = try? await NIOThreadPool.singleton.runIfActive {
+            let file = try? FileContents(path: path, maxSize: Self.fileSizeMax, isRegular: true)
+            guard let file, !table.read(file: file.bytes, now: WallClock.milliseconds) else { return true }
+            FileOperations.move(path, to: path + ".damaged")
+            return false
+        }
+        if isRead == false {
+            self.logger.warning("damaged state file moved aside", metadata: ["file": "\(path)"])
+        }
+        self.state.withLockedValue { $0.written = table.changes }
+    }
+
+    /// Runs until cancelled.
+    ///
+    /// `alongside` is called on each push, to send related data.
+    func run(alongside: @escaping @Sendable () async -> Void = {}) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.pushChanges(alongside) }
+            group.addTask { await self.pullChanges() }
+            var (rounds, writtenIn) = (0, 0)
+            while (try? await Task.sleep(for: Self.syncInterval)) != nil {
+                rounds += 1
+                if rounds.isMultiple(of: 12) { self.table.sweep(now: WallClock.milliseconds) }
+                guard rounds - writtenIn > self.state.withLockedValue({ $0.size }) / Self.bytesPerInterval else {
+                    continue
+                }
+                writtenIn = rounds
+                _ = await self.write()
+            }
+        }
+        // Use a new task, because a cancelled one cannot wait for the write.
+        _ = await Task { await self.write() }.value
+    }
+
+    // MARK: Members
+
+    /// Pushes local changes to all members and waits for their responses.
+    func send(_ records: [SharedTableRecord]) async {
+        guard !records.isEmpty else { return }
+        _ = await self.rpc.call(self.topics.news, SharedTablePage(records), for: NoContent.self)
+    }
+
+    private func pushChanges(_ alongside: @escaping @Sendable () async -> Void) async {
+        await withDiscardingTaskGroup { group in
+            for await _ in self.table.updates {
+                // An unresponsive member must not delay updates to the others.
+                group.addTask { await self.send(self.table.takeUnsent()) }
+                group.addTask { await alongside() }
+                // Each push needs a connection per member, so larger clusters batch for longer.
+                try? await Task.sleep(for: .milliseconds(max(200, 4 * self.rpc.peers.count)))
+            }
+        }
+    }
+
+    /// Periodically pulls from the next responding member in name order, so every entry travels around the ring.
+    private func pullChanges() async {
+        var isRead = false
+        while (try? await Task.sleep(for: isRead ? Self.syncInterval : .milliseconds(500))) != nil {
+            let (others, own) = (self.rpc.peers, self.rpc.localName)
+            self.state.withLockedValue { state in state.cursors = state.cursors.filter { others.contains($0.key) } }
+            for member in (others.filter { $0 > own } + others.filter { $0 < own }).prefix(3) {
+                guard await self.read(from: member) else { continue }
+                isRead = true
+                break
+            }
+        }
+    }
+
+    private func read(from member: String) async -> Bool {
+        while !Task.isCancelled {
+            let cursor = self.state.withLockedValue { $0.cursors[member] } ?? SharedTableCursor()
+            let responses = await self.rpc.call(self.topics.changes, cursor, of: [member], for: SharedTablePage.self)
+            guard let page = responses[member] else { return false }
+            self.table.merge(page.records, now: WallClock.milliseconds)
+            self.state.withLockedValue { $0.cursors[member] = page.cursor }
+            if !page.hasMore { return true }
+        }
+        return false
+    }
+
+    // MARK: Persistence
+
+    /// Writes the file if the table has changed, and returns the error message on failure.
+    func write() async -> String? { await self.writers.run { await self.performWrite() } ?? nil }
+
+    private func performWrite() async -> String? {
+        let (table, path, changes) = (self.table, self.path, self.table.changes)
+        guard self.state.withLockedValue({ $0.written }) != changes else { return nil }
+        var reason: String?
+        do {
+            try await NIOThreadPool.singleton.runIfActive {
+                let bytes = table.fileBytes
+                self.state.withLockedValue { $0.size = bytes.count }
+                try FileOperations.replace(path, with: bytes, isPrivate: true)
+            }
+        } catch {
+            reason = "\(path): \((error as? FileOperations.Failure)?.text ?? "\(error)")"
+        }
+        let isFirstFailure = self.state.withLockedValue { [reason] state in
+            defer { state.hasFailed = reason != nil }
+            if reason == nil { state.written = changes }
+            return !state.hasFailed
+        }
+        if let reason, isFirstFailure {
+            self.logger.warning(
+                "cannot write state file; its entries are persisted only on other members",
+                metadata: ["reason": "\(reason)"]
+            )
+        }
+        return reason
+    }
+}

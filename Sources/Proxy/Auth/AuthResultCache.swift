@@ -1,0 +1,193 @@
+import Auth
+import Backends
+import Base
+import Certificates
+import Cryptography
+import Glibc
+import HTTPWire
+import NIOConcurrencyHelpers
+import NIOCore
+import NIOPosix
+
+/// Caches password and token verification results across event loops and reloads.
+///
+/// Password hashing takes tens of milliseconds by design, so it runs on dedicated threads, and concurrent requests with
+/// the same password share one check. Clients are served round-robin, so a brute-force attack does not delay other
+/// clients. Only HMACs of the credentials are stored.
+final class AuthResultCache: Sendable {
+    private enum Entry {
+        case cached(PresentedCredential.VerificationResult, until: UInt64)
+        /// Verification is in progress, and these callbacks wait for the result.
+        case pending([@Sendable (PresentedCredential.VerificationResult?) -> Void])
+    }
+
+    private struct State {
+        var entries: [[UInt8]: Entry] = [:]
+        var pendingCount = 0
+        /// Credentials awaiting verification, queued by client address.
+        var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.maxPendingPerClient)
+        var files: [WeakFile] = []
+        var fetched: [WeakKeys] = []
+        /// Fetches keys from URLs; nil until it is first needed.
+        var client: HTTPClient?
+    }
+
+    private struct WeakKeys {
+        weak var keys: RemoteJWKS?
+    }
+
+    private struct WeakFile {
+        weak var file: (any WatchedFiles & AnyObject)?
+    }
+
+    /// The queue limit.
+    ///
+    /// A longer queue would outlast any client's timeout.
+    private static let maxPending = 4_096
+    private static let maxPendingPerClient = 32
+    private static let maxEntries = 65_536
+    /// The threads that verify credentials.
+    ///
+    /// They are never stopped, so every request gets its result until the process exits.
+    private static let threads: NIOThreadPool = {
+        let threads = NIOThreadPool(numberOfThreads: max(1, System.coreCount / 2))
+        threads.start()
+        return threads
+    }()
+
+    private let hmac = HMACSHA256(
+        key: SymmetricKey(data: (0..<SHA256.byteCount).map { _ in UInt8.random(in: .min ... .max) })
+    )
+    private let state = NIOLockedValueBox(State())
+
+    /// Returns an HMAC of the byte strings under a random per-process key.
+    func key(_ kind: String, _ texts: [[UInt8]]) -> [UInt8] {
+        // Length prefixes keep different lists from producing the same input.
+        self.hmac.authenticationCode(
+            of: texts.reduce(into: Array(kind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 }
+        )
+    }
+
+    /// Returns the unexpired cached result for a credential, if any.
+    ///
+    /// `now` is monotonic time in nanoseconds.
+    func cachedResult(of credential: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
+        self.state.withLockedValue { state in
+            if case .cached(let result, let until)? = state.entries[credential.key], now < until { result } else { nil }
+        }
+    }
+
+    /// Verifies a credential, or joins a verification of the same credential that is in progress.
+    ///
+    /// `now` is monotonic time in nanoseconds. `completion` is called on any thread, with nil if the queue is full.
+    func verify(
+        _ credential: PresentedCredential,
+        of client: IPAddress?,
+        now: UInt64,
+        completion: @escaping @Sendable (PresentedCredential.VerificationResult?) -> Void
+    ) {
+        enum Step { case complete(PresentedCredential.VerificationResult?), wait, verify }
+        let step = self.state.withLockedValue { state -> Step in
+            switch state.entries[credential.key] {
+            case .cached(let result, let until)? where now < until: return .complete(result)
+            case .pending(let others)?:
+                state.entries[credential.key] = .pending(others + [completion])
+                return .wait
+            case .cached?, nil:
+                guard state.pendingCount < Self.maxPending, state.queue.add(credential, of: client) else {
+                    return .complete(nil)
+                }
+                if state.entries.count >= Self.maxEntries { Self.evict(in: &state, now: now) }
+                state.pendingCount += 1
+                state.entries[credential.key] = .pending([completion])
+                return .verify
+            }
+        }
+        switch step {
+        case .complete(let result): completion(result)
+        case .wait: break
+        case .verify:
+            // One task per queued credential. Each task takes the next one in the fair queue, not necessarily this one.
+            Self.threads.submit { _ in self.verifyNext(now: now) }
+        }
+    }
+
+    private func verifyNext(now: UInt64) {
+        guard let credential = self.state.withLockedValue({ $0.queue.next() }) else { return }
+        // A lower priority, so that event loops go first; on Linux it is set for this thread alone.
+        setpriority(CInt(PRIO_PROCESS.rawValue), 0, 10)
+        let (result, lifetime) = credential.verify()
+        for completion in self.store(result, of: credential, until: now &+ lifetime) { completion(result) }
+        self.state.withLockedValue { $0.pendingCount -= 1 }
+    }
+
+    var hasPendingChecks: Bool { self.state.withLockedValue { $0.pendingCount > 0 } }
+
+    /// Stores a result, and returns the callbacks that wait for it.
+    private func store(
+        _ result: PresentedCredential.VerificationResult,
+        of credential: PresentedCredential,
+        until: UInt64
+    ) -> [@Sendable (PresentedCredential.VerificationResult?) -> Void] {
+        self.state.withLockedValue { state in
+            let previous = state.entries.updateValue(.cached(result, until: until), forKey: credential.key)
+            if case .pending(let waiting)? = previous { return waiting }
+            return []
+        }
+    }
+
+    /// Evicts expired results, or all results if the cache is still full.
+    private static func evict(in state: inout State, now: UInt64) {
+        func keep(_ isKept: (UInt64) -> Bool) {
+            state.entries = state.entries.filter {
+                if case .cached(_, let until) = $0.value { isKept(until) } else { true }
+            }
+        }
+        keep { now < $0 }
+        if state.entries.count >= Self.maxEntries { keep { _ in false } }
+    }
+
+    // MARK: Files
+
+    /// Loads a password or key file, blocking the thread, and watches it for changes while it is in use.
+    func file<Content>(
+        _ path: String,
+        read: @escaping @Sendable ([UInt8]) throws -> Content
+    ) throws -> AuthFile<Content> {
+        let file = try AuthFile(path, read: read)
+        self.state.withLockedValue { $0.files.append(WeakFile(file: file)) }
+        return file
+    }
+
+    /// Returns the key set for a JWKS URL, shared between routes and across reloads.
+    func keys(at url: String) throws -> RemoteJWKS {
+        let known = self.state.withLockedValue { $0.fetched.lazy.compactMap(\.keys).first { $0.url == url } }
+        if let known { return known }
+        let keys = try RemoteJWKS(url)
+        self.state.withLockedValue { $0.fetched.append(WeakKeys(keys: keys)) }
+        return keys
+    }
+
+    /// The remote key sets still in use.
+    var remoteKeySets: [RemoteJWKS] {
+        self.state.withLockedValue { state in
+            state.fetched.removeAll { $0.keys == nil }
+            return state.fetched.compactMap(\.keys)
+        }
+    }
+
+    /// The client that fetches keys; the first call creates it, which blocks.
+    func client(on eventLoop: any EventLoop) throws -> HTTPClient {
+        if let client = self.state.withLockedValue({ $0.client }) { return client }
+        let client = try HTTPClient(eventLoop: eventLoop)
+        self.state.withLockedValue { $0.client = client }
+        return client
+    }
+
+    var files: [any WatchedFiles] {
+        self.state.withLockedValue { state in
+            state.files.removeAll { $0.file == nil }
+            return state.files.compactMap(\.file)
+        }
+    }
+}

@@ -1,0 +1,225 @@
+import Encoders
+import EventLoops
+import HTTPWire
+import NIOCore
+
+/// The state of a response body that is being compressed.
+///
+/// Output is flushed to the client whenever the backend pauses. Reads from the backend stop while input is queued for a
+/// later event loop iteration. Confined to its event loop.
+final class CompressedBody {
+    /// The maximum number of cached bytes written per event loop iteration.
+    static let maxCachedChunkSize = 65_536
+
+    /// Nil until there is something to compress.
+    private var encoder: (any BodyEncoder)?
+    /// Whether encoder memory is reserved.
+    ///
+    /// A body without a reservation is compressed in one call.
+    private var isReserved = true
+    private let kind: CompressionScheduler.EncoderKind
+    private let connectionPool: CompressionScheduler
+    /// Nil once the exchange has ended.
+    private var exchange: Exchange?
+    private var pendingInput: [ByteBuffer] = []
+    /// Nil if the response is not expected to repeat.
+    private var cacheCursor: CompressionCacheCursor?
+    /// The unsent part of a cache hit, or nil if the encoder produces the output.
+    private var remainingCachedOutput: ByteBuffer?
+    /// Whether the encoder may have buffered input.
+    private var needsFlush = false
+    /// Whether the backend has closed the connection, which ends a close-delimited body.
+    private var isInputEnded = false
+    private(set) var isWritten = false
+    var isQueued = false
+
+    /// Returns nil if the event loop's encoder memory is exhausted.
+    ///
+    /// `key` is the ``CompressionCache`` key, or nil to bypass the cache.
+    init?(
+        of exchange: Exchange,
+        _ kind: CompressionScheduler.EncoderKind,
+        key: Int?,
+        in connectionPool: CompressionScheduler
+    ) {
+        guard connectionPool.reserve(kind) else { return nil }
+        self.kind = kind
+        self.connectionPool = connectionPool
+        self.exchange = exchange
+        self.cacheCursor = key.flatMap { CompressionCacheCursor(key: $0, in: connectionPool.cache) }
+    }
+
+    /// Releases all resources when the exchange ends.
+    func end() {
+        guard self.exchange != nil else { return }
+        self.exchange = nil
+        self.pendingInput = []
+        self.cacheCursor?.end(isComplete: self.isWritten)
+        self.releaseEncoder()
+    }
+
+    private func releaseEncoder() {
+        if self.isReserved { self.connectionPool.release(self.kind) }
+        self.isReserved = false
+        if let encoder = self.encoder.take() { self.connectionPool.recycle(encoder, self.kind) }
+    }
+
+    /// Whether work remains, which pauses the backend and keeps the exchange open.
+    var isBusy: Bool { !self.pendingInput.isEmpty || (self.isComplete && !self.isWritten) }
+
+    private var isComplete: Bool { self.isInputEnded || self.exchange?.responseBody.isComplete == true }
+
+    // MARK: Input
+
+    /// Queues a body chunk for compression.
+    func add(_ chunk: ByteBuffer) {
+        if self.cacheCursor?.add(chunk, waiting: &self.pendingInput) == nil { self.pendingInput.append(chunk) }
+    }
+
+    /// Compresses as much queued input as this event loop iteration's budget allows.
+    func compress(into output: inout ByteBuffer) {
+        guard !self.isWritten else { return }
+        if self.isComplete, self.remainingCachedOutput == nil {
+            self.remainingCachedOutput = self.cacheCursor?.result(waiting: &self.pendingInput)
+        }
+        guard self.remainingCachedOutput == nil else { return self.writeCached(to: &output) }
+        guard self.pendingInput.isEmpty || self.connectionPool.remainingBudget(for: self.kind) > 0 else {
+            return self.deferToNextIteration()
+        }
+        var isEnded = false
+        while var chunk = self.pendingInput.first {
+            let room = self.isReserved ? self.connectionPool.remainingBudget(for: self.kind) : .max
+            guard room > 0, let part = chunk.readSlice(length: min(room, chunk.readableBytes)) else {
+                self.connectionPool.enqueue(self)
+                return
+            }
+            if chunk.readableBytes > 0 { self.pendingInput[0] = chunk } else { self.pendingInput.removeFirst() }
+            // Signaling the end with the last bytes saves the encoder from copying them into its window.
+            isEnded = self.pendingInput.isEmpty && self.isComplete
+            self.write(part, isEnded ? .end : .more, to: &output)
+            self.connectionPool.spend(part.readableBytes, by: self.kind)
+        }
+        guard self.isComplete else { return }
+        if !isEnded { self.write(ByteBuffer(), .end, to: &output) }
+        self.writeEnd(to: &output)
+    }
+
+    /// Queues the body for a later iteration.
+    ///
+    /// A small, complete body needs an encoder for only one call, so it releases its reservation. Otherwise a few
+    /// hundred waiting clients would exhaust the encoder memory and disable compression for other responses.
+    private func deferToNextIteration() {
+        if self.isReserved, self.encoder == nil, self.isComplete,
+            self.pendingInput.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesPerIteration
+        {
+            self.releaseEncoder()
+        }
+        self.connectionPool.enqueue(self)
+    }
+
+    /// Writes the next chunk of a cache hit, so that a slow client does not get all of it queued at once.
+    private func writeCached(to output: inout ByteBuffer) {
+        let rest = self.remainingCachedOutput?.readableBytes ?? 0
+        guard let part = self.remainingCachedOutput?.readSlice(length: min(rest, Self.maxCachedChunkSize)) else {
+            return
+        }
+        Self.write(chunk: part, to: &output)
+        if part.readableBytes < rest { self.connectionPool.enqueue(self) } else { self.writeEnd(to: &output) }
+    }
+
+    private func writeEnd(to output: inout ByteBuffer) {
+        output.writeImmutableBuffer(BodyReader.lastChunk)
+        self.isWritten = true
+        // Release now, so the next response in this round can reuse the encoder.
+        self.releaseEncoder()
+    }
+
+    /// Flushes the encoder to the client when the backend has no more data for now.
+    func backendPaused() {
+        var output = ByteBuffer()
+        self.flush(into: &output)
+        if output.readableBytes > 0 { self.exchange?.write(output) }
+    }
+
+    private func flush(into output: inout ByteBuffer) {
+        guard self.needsFlush, self.pendingInput.isEmpty, !self.isWritten else { return }
+        self.write(ByteBuffer(), .flush, to: &output)
+    }
+
+    /// Marks the end of the input.
+    func inputEnded() { self.isInputEnded = true }
+
+    /// Handles a backend close that delimits or follows the complete response.
+    func backendEnded() {
+        self.isInputEnded = true
+        self.connectionPool.enqueue(self)
+    }
+
+    /// Compresses some bytes and writes the result as a chunk.
+    private func write(_ part: ByteBuffer, _ purpose: FlushMode, to output: inout ByteBuffer) {
+        let encoder = self.encoder ?? self.connectionPool.take(self.kind)
+        self.encoder = encoder
+        self.connectionPool.scratch.clear()
+        part.withUnsafeReadableBytes { input in
+            var rest = input
+            var isDone = false
+            while !isDone {
+                self.connectionPool.scratch.writeWithUnsafeMutableBytes(minimumWritableBytes: 4_096) { room in
+                    let step = encoder.encode(rest, purpose, into: room)
+                    rest = UnsafeRawBufferPointer(rebasing: rest[step.read...])
+                    isDone = step.isDone
+                    return step.written
+                }
+            }
+        }
+        self.needsFlush = purpose == .more
+        self.cacheCursor?.record(encoded: self.connectionPool.scratch)
+        Self.write(chunk: self.connectionPool.scratch, to: &output)
+    }
+
+    private static func write(chunk: ByteBuffer, to output: inout ByteBuffer) {
+        let size = chunk.readableBytes
+        // An empty chunk would mark the body's end.
+        guard size > 0 else { return }
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.lengthMax) {
+            ChunkSizeLine.write(UInt64(size), into: $0)
+        }
+        output.writeImmutableBuffer(chunk)
+        output.writeStaticString("\r\n")
+    }
+
+    // MARK: Later iterations
+
+    /// Resumes compression when the client becomes writable.
+    func clientResumed() { if self.isBusy { self.connectionPool.enqueue(self) } }
+
+    /// Compresses more of the body and queues it for the client; returns whether ``send()`` has to follow.
+    func resume() -> Bool {
+        // ``clientResumed()`` requeues the body once the client is writable.
+        guard let exchange = self.exchange, exchange.connection.isWritable else { return false }
+        var output = exchange.worker.responseBuffers.take()
+        self.compress(into: &output)
+        self.flush(into: &output)
+        exchange.worker.responseBuffers.recycle(output)
+        if output.readableBytes > 0 { exchange.write(output) }
+        return true
+    }
+
+    /// Flushes the output of ``resume()``, which may finish the exchange.
+    func send() {
+        guard let exchange = self.exchange else { return }
+        let now = exchange.worker.now
+        guard !self.isWritten else {
+            let upstream = exchange.upstream
+            let isClean = exchange.attempt?.tail == nil && !exchange.responseBody.isAmbiguous
+            exchange.finish(nil, isClean: isClean, now: now)
+            upstream?.resumeReading()
+            return
+        }
+        exchange.connection.flush()
+        exchange.setDeadline(now: now)
+        guard exchange.isClientWritable else { return }
+        exchange.upstream?.resumeReading()
+        if let file = exchange.extras?.file { file.sendMore(exchange, now: now) }
+    }
+}

@@ -1,0 +1,85 @@
+import HTTPWire
+import NIOCore
+import Routing
+
+/// The body of an error response, in the client's preferred format.
+struct ErrorBody {
+    let contentType: String
+    let body: [UInt8]
+    /// Whether the body depends on the `Accept` header.
+    private var isNegotiated = true
+
+    init(contentType: String, body: [UInt8]) {
+        self.contentType = contentType
+        self.body = body
+    }
+
+    /// Creates the default one-line plain text body.
+    init(_ status: Int, _ phrase: StaticString) {
+        self.init(contentType: "text/plain", body: Array("\(status) \(phrase)\n".utf8))
+        self.isNegotiated = false
+    }
+
+    /// Writes `Content-Type`, and `Vary` if the body was negotiated.
+    func writeContentType(to head: inout ByteBuffer) {
+        head.writeString("Content-Type: \(self.contentType)\r\n")
+        if self.isNegotiated { head.writeStaticString("Vary: Accept\r\n") }
+    }
+
+    /// Renders the error page for a client, or returns nil if the default plain text line applies.
+    ///
+    /// `reason` is nil if the status comes from a backend or a route. `customOnly` excludes the built-in pages.
+    init?(
+        for exchange: Exchange,
+        status: Int,
+        phrase: StaticString,
+        reason: LocalResponseReason? = nil,
+        customOnly: Bool = false
+    ) {
+        let custom = exchange.responseRules?.errorPages?.templates(for: status) ?? []
+        let builtIn =
+            customOnly ? [] : ResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
+        let notes = exchange.extras?.errorPageContext
+        let accept = notes?.accept ?? Self.accept(of: exchange)
+        let format = accept.withUnsafeBytes {
+            ResponseFormat.preferred(by: $0, among: custom.map(\.format) + builtIn)
+        }
+        // If no format is acceptable, use the first custom page or else the default.
+        guard let format = format ?? custom.first?.format else { return nil }
+        let info = ErrorResponseInfo(
+            status: status,
+            phrase: "\(phrase)",
+            reason: reason.map { "\($0.name)" } ?? "",
+            time: exchange.worker.timestamp(),
+            requestID: exchange.extras?.rendered?.requestID ?? ""
+        )
+        if let page = custom.first(where: { $0.format == format }) {
+            self.contentType = page.contentType
+            self.body = page.body(info, notes?.values ?? [])
+        } else {
+            guard let body = DefaultErrorPage.body(info, as: format) else { return nil }
+            self.contentType = "\(format.contentType)"
+            self.body = Array(body.utf8)
+        }
+    }
+
+    /// Returns the `Accept` value of the forwarded request head, or nothing if the head was released.
+    private static func accept(of exchange: Exchange) -> [UInt8] {
+        exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "accept", in: $0) } ?? []
+    }
+}
+
+extension RouteResponse {
+    /// The last header line of a response without a body.
+    private static let zeroLengthHeader = Array("Content-Length: 0\r\n".utf8)
+
+    /// Adds a body to a response that has none.
+    mutating func setBody(_ text: ErrorBody) {
+        self.head.removeLast(Self.zeroLengthHeader.count)
+        var headers = ByteBuffer()
+        text.writeContentType(to: &headers)
+        headers.writeString("Content-Length: \(text.body.count)\r\n")
+        self.head += headers.readableBytesView
+        self.body = text.body
+    }
+}

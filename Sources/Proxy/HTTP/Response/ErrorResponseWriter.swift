@@ -1,0 +1,129 @@
+import HTTPWire
+import NIOCore
+import Routing
+
+/// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
+struct ErrorResponseWriter: Sendable {
+    /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
+    private let nodeItem: String
+
+    init(nodeName: String) {
+        self.nodeItem = Self.structuredItem(nodeName)
+    }
+
+    /// Serializes an error response.
+    ///
+    /// - Parameters:
+    ///   - reason: The cause, which must have a status.
+    ///   - connection: The `Connection` header, if any.
+    ///   - hasBody: False for a HEAD request.
+    ///   - date: The `Date` value.
+    ///   - strictTransport: The `Strict-Transport-Security` value, if any.
+    ///   - isGRPC: Whether to report the error as a gRPC status.
+    ///   - retryAfter: The `Retry-After` value in seconds, if any.
+    ///   - text: The body. Nil uses the status and its reason phrase.
+    /// - Returns: The complete response.
+    func response(
+        _ reason: LocalResponseReason,
+        connection: DownstreamConnectionHeader,
+        hasBody: Bool,
+        date: String,
+        strictTransport: [UInt8]? = nil,
+        isGRPC: Bool = false,
+        retryAfter: Int? = nil,
+        text: ErrorBody? = nil
+    ) -> ByteBuffer {
+        let status = reason.status
+        let text = isGRPC ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.reasonPhrase)
+        var bytes = ByteBuffer()
+        if isGRPC {
+            bytes.writeString("HTTP/1.1 200 OK\r\nDate: \(date)\r\nContent-Type: application/grpc\r\n")
+            bytes.writeString("Grpc-Status: \(reason.grpcStatus)\r\nGrpc-Message: \(reason.name)\r\n")
+        } else {
+            bytes.writeString("HTTP/1.1 \(status) ")
+            bytes.writeStaticString(reason.reasonPhrase)
+            bytes.writeString("\r\nDate: \(date)\r\n")
+            text.writeContentType(to: &bytes)
+        }
+        bytes.writeString("Content-Length: \(text.body.count)\r\n")
+        bytes.writeString("Proxy-Status: \(self.nodeItem); error=")
+        bytes.writeStaticString(reason.errorType)
+        if let retryAfter { bytes.writeString("\r\nRetry-After: \(retryAfter)") }
+        bytes.writeString("\r\n")
+        self.finishHead(&bytes, connection, strictTransport)
+        if hasBody { bytes.writeBytes(text.body) }
+        return bytes
+    }
+
+    /// Serializes a response that replaces a backend's error response.
+    ///
+    /// - Parameters:
+    ///   - status: The backend's status.
+    ///   - lines: The backend's header lines to keep.
+    ///   - text: The body.
+    ///   - connection: The `Connection` header, if any.
+    ///   - hasBody: False for a HEAD request.
+    ///   - date: The `Date` value.
+    ///   - strictTransport: The `Strict-Transport-Security` value, if any.
+    /// - Returns: The complete response.
+    func response(
+        status: Int,
+        lines: [UInt8],
+        text: ErrorBody,
+        connection: DownstreamConnectionHeader,
+        hasBody: Bool,
+        date: String,
+        strictTransport: [UInt8]?
+    ) -> ByteBuffer {
+        var bytes = ByteBuffer()
+        bytes.writeString("HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nDate: \(date)\r\n")
+        text.writeContentType(to: &bytes)
+        bytes.writeString("Content-Length: \(text.body.count)\r\n")
+        bytes.writeBytes(lines)
+        bytes.writeString("Proxy-Status: \(self.nodeItem); received-status=\(status)\r\n")
+        self.finishHead(&bytes, connection, strictTransport)
+        if hasBody { bytes.writeBytes(text.body) }
+        return bytes
+    }
+
+    /// Writes the last headers and the empty line.
+    private func finishHead(
+        _ bytes: inout ByteBuffer,
+        _ connection: DownstreamConnectionHeader,
+        _ strictTransport: [UInt8]?
+    ) {
+        if let strictTransport {
+            bytes.writeStaticString("Strict-Transport-Security: ")
+            bytes.writeBytes(strictTransport)
+            bytes.writeString("\r\n")
+        }
+        switch connection {
+        case .none: bytes.writeString("\r\n")
+        case .close: bytes.writeString("Connection: close\r\n\r\n")
+        case .keepAlive: bytes.writeString("Connection: keep-alive\r\n\r\n")
+        }
+    }
+
+    /// Formats a name as a token (RFC 9651 section 3.3.4) if possible, otherwise as a string.
+    static func structuredItem(_ name: String) -> String {
+        let isToken =
+            name.utf8.first.map { UInt8(ascii: "a")...UInt8(ascii: "z") ~= $0 | 0x20 } ?? false
+            && name.utf8.allSatisfy { byte in
+                switch byte {
+                case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+                    UInt8(ascii: "0")...UInt8(ascii: "9"):
+                    true
+                default: "!#$%&'*+-.^_`|~:/".utf8.contains(byte)
+                }
+            }
+        if isToken { return name }
+        let escaped = name.unicodeScalars.map { scalar -> String in
+            switch scalar {
+            case "\"", "\\": "\\\(scalar)"
+            case " "..."~": String(scalar)
+            default: "?"
+            }
+        }
+        return "\"\(escaped.joined())\""
+    }
+}

@@ -1,0 +1,73 @@
+import EventLoops
+import NIOCore
+import Routing
+
+/// Detects clients that transfer just enough data to evade timeouts (Slowloris and slow-read attacks).
+enum SlowClientGuard {
+    /// Returns false if `received`, the body size so far, is below the minimum rate.
+    static func checkUploadRate(_ exchange: Exchange, _ received: UInt64, now: UInt64) -> Bool {
+        let rate = exchange.connection.listener.settings.minRate
+        guard rate > 0 else { return true }
+        let extras = exchange.ensureExtras()
+        var tracker = extras.uploadRate ?? MinimumRateTracker(rate: rate, grace: exchange.bodyTimeout)
+        tracker.waitEnded(now: now)
+        if exchange.upstream?.isWritable != false { tracker.waitBegan(now: now) }
+        extras.uploadRate = tracker
+        return !tracker.isTooSlow(bytes: received)
+    }
+
+    /// Checks the download rate when writability changes.
+    ///
+    /// Aborts the connection and returns false if it is too low.
+    static func checkDownloadRate(_ exchange: Exchange, now: UInt64) -> Bool {
+        let connection = exchange.connection
+        let rate = connection.listener.settings.minRate
+        guard rate > 0, exchange.machine.response == .receivingBody else { return true }
+        let extras = exchange.ensureExtras()
+        var tracker =
+            extras.downloadRate ?? MinimumRateTracker(rate: rate, grace: connection.listener.settings.idleTimeout)
+        if connection.isWritable { tracker.waitEnded(now: now) } else { tracker.waitBegan(now: now) }
+        extras.downloadRate = tracker
+        guard connection.isWritable, tracker.isTooSlow(bytes: self.readBytes(of: exchange)) else { return true }
+        exchange.abort(.clientStalled, now: now)
+        return false
+    }
+
+    /// Extends the deadline and returns true if output is queued and some has been sent since the last call.
+    static func isStillWriting(_ client: ClientConnection, now: UInt64) -> Bool {
+        client.queuedBytes > 0 && self.isStillReading(client, now: now)
+    }
+
+    /// Extends the deadline and returns true if the client has read enough since the last call.
+    static func isStillReading(_ client: ClientConnection, now: UInt64) -> Bool {
+        let left = client.connection?.unacknowledgedBytes ?? 0
+        let before = client.unsentBytes
+        guard left != before else { return false }
+        client.unsentBytes = left
+        let listener = client.listener
+        if let exchange = client.exchange {
+            guard self.isFastEnough(exchange, now: now) else { return false }
+        } else if left < before {
+            // There is no rate tracker after the exchange, so check the progress since the last call.
+            let wanted = Double(listener.settings.minRate) * Double(listener.settings.idleTimeout) / 1e9
+            guard Double(before - left) >= wanted else { return false }
+        }
+        client.setDeadline(client.deadlinePurpose, now: now, after: listener.settings.idleTimeout)
+        return true
+    }
+
+    /// Checks the download rate of a client that has made some progress.
+    ///
+    /// The rate is otherwise checked only when the connection becomes writable, which may never happen for a slow
+    /// client.
+    private static func isFastEnough(_ exchange: Exchange, now: UInt64) -> Bool {
+        guard var tracker = exchange.extras?.downloadRate else { return true }
+        tracker.waitEnded(now: now)
+        return !tracker.isTooSlow(bytes: self.readBytes(of: exchange))
+    }
+
+    /// Returns the number of response bytes that have left the output queue.
+    private static func readBytes(of exchange: Exchange) -> UInt64 {
+        UInt64(max(0, Int(clamping: exchange.record.bytesOut) - exchange.connection.queuedBytes))
+    }
+}

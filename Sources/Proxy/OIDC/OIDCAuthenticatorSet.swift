@@ -1,0 +1,84 @@
+import ApusConfiguration
+import HTTPWire
+import Routing
+
+/// A listener's OIDC authenticators.
+///
+/// Routes with the same rules share one.
+struct OIDCAuthenticatorSet: Sendable {
+    /// An OIDC client and the hosts on which its callback and logout paths are served.
+    struct Site {
+        fileprivate let flow: OIDCLoginFlow
+        /// A set for each group of routes; nil for all hosts.
+        fileprivate var hosts: [Set<Route.Host>]?
+
+        /// Returns one site per OIDC client in a route group.
+        ///
+        /// `access` holds each route's policy.
+        static func all(of routes: [Route], _ access: [RouteAccessPolicy?]) -> [Self] {
+            var sites: [Self] = []
+            for (route, rules) in zip(routes, access) {
+                guard case .oidc(let authenticator)? = rules?.authMethod else { continue }
+                let index =
+                    sites.firstIndex { $0.flow.sessionManager === authenticator.flow.sessionManager } ?? sites.count
+                if index == sites.count { sites.append(Site(flow: authenticator.flow, hosts: [[]])) }
+                let hosts = route.match.hosts
+                if hosts.isEmpty { sites[index].hosts = nil } else { sites[index].hosts?[0].formUnion(hosts) }
+            }
+            return sites
+        }
+    }
+
+    private let registry: OIDCSessionRegistry
+    private var authenticators: [OIDCAuthenticator] = []
+    /// One site per OIDC client.
+    private var sites: [Site] = []
+
+    /// Nil where no listener has `openid`.
+    init?(_ all: OIDCSessionRegistry?) {
+        guard let all, all.isUsed else { return nil }
+        self.registry = all
+    }
+
+    mutating func authenticator(_ rules: Route.OIDC, authCache: AuthResultCache) throws -> OIDCAuthenticator {
+        if let known = self.authenticators.first(where: { $0.rules == rules }) { return known }
+        let authenticator = try OIDCAuthenticator(
+            rules,
+            sessionManager: self.registry.sessionManager(of: rules.client),
+            authCache: authCache
+        )
+        self.authenticators.append(authenticator)
+        return authenticator
+    }
+
+    /// Replaces the served sites with those of all route groups.
+    mutating func serveEndpoints(at sites: [Site]) {
+        self.sites = []
+        for site in sites {
+            guard let index = self.sites.firstIndex(where: { $0.flow.sessionManager === site.flow.sessionManager })
+            else {
+                self.sites.append(site)
+                continue
+            }
+            if let hosts = site.hosts { self.sites[index].hosts? += hosts } else { self.sites[index].hosts = nil }
+        }
+    }
+
+    /// Returns the flows whose `callback` or `sign_out` path and host match a request.
+    ///
+    /// Other hosts may use those paths freely.
+    func flows(matching request: RequestView) -> [OIDCLoginFlow] {
+        var found: [OIDCLoginFlow] = []
+        for site in self.sites where site.flow.endpoint(at: request.path) != nil {
+            let host = request.normalizedHost
+            // No wildcard is longer than a domain name (RFC 1035 section 2.3.4).
+            let tail = Array(host.utf8.suffix(254))
+            let patterns = tail.indices.filter { tail[$0] == UInt8(ascii: ".") }.map {
+                Route.Host.wildcard(suffix: String(decoding: tail[($0 + 1)...], as: UTF8.self))
+            }
+            let names = Set(patterns + [.exact(host)])
+            if site.hosts?.contains(where: { !names.isDisjoint(with: $0) }) != false { found.append(site.flow) }
+        }
+        return found
+    }
+}

@@ -1,0 +1,318 @@
+import ApusConfiguration
+import Auth
+import Base
+import Cryptography
+import HTTPWire
+import NIOCore
+import Routing
+import SharedTables
+
+/// The browser side of the OIDC authorization code flow: login redirect, callback and logout.
+final class OIDCLoginFlow: Sendable {
+    enum FlowEndpoint { case callback, signOut }
+
+    /// A copy of the request data that the flow needs, since the head is released before the provider responds.
+    struct RequestInfo: Sendable {
+        private static let headers = (
+            referer: RequestHeaderLookup("referer"), site: RequestHeaderLookup("sec-fetch-site")
+        )
+
+        let host: String
+        /// Scheme and host.
+        let origin: String
+        /// The path and query to return to after login.
+        let target: String
+        let isCrossOrigin: Bool
+        let cookies: OIDCCookies
+        let query: [String: String]
+
+        init(_ request: RequestView, cookies: OIDCCookies) {
+            func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
+            let head = request.parser.request
+            self.host = OIDCLoginFlow.host(request.requestedHost)
+            let origin = "\(request.client.scheme)://\(self.host)"
+            var target =
+                Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
+            // A form submission cannot be replayed, so return to the form's page.
+            let referer = Self.headers.referer.withFirst(in: request, text)
+            if head.method != .get, let referer, referer.hasPrefix(origin + "/") {
+                target = Array(referer.utf8.dropFirst(origin.utf8.count))
+            }
+            let written = target.map {
+                $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentEncoding.escaped([$0])
+            }
+            .joined()
+            (self.origin, self.target, self.cookies) = (
+                origin, written.hasPrefix("/") ? written : "/", cookies
+            )
+            self.isCrossOrigin = ["cross-site", "same-site"].contains(Self.headers.site.withFirst(in: request, text))
+            let pairs = QueryPairs(head.query.slice(of: request.bytes))
+            self.query = ["code", "state", "iss", "error"].reduce(into: [:]) { $0[$1] = pairs.withFirst($1.utf8, text) }
+        }
+    }
+
+    /// The callback parameters that are removed from logs and traces.
+    static let secretParameters: Set<[UInt8]> = Set(["code", "state", "session_state"].map { Array($0.utf8) })
+    /// The longest return target stored in `state`.
+    ///
+    /// Longer ones go in a cookie, since providers limit URL length.
+    private static let maxTargetSize = 600
+
+    let sessionManager: OIDCSessionManager
+    private let paths: (callback: [UInt8], signOut: [UInt8])
+
+    init(_ sessionManager: OIDCSessionManager) {
+        self.sessionManager = sessionManager
+        self.paths = (
+            Array("\(sessionManager.provider.client.path)/callback".utf8),
+            Array("\(sessionManager.provider.client.path)/sign_out".utf8)
+        )
+    }
+
+    /// The host that cookies are bound to.
+    static func host(_ asked: UnsafeRawBufferPointer) -> String {
+        String(decoding: asked, as: UTF8.self).lowercased()
+    }
+
+    func endpoint(at path: UnsafeRawBufferPointer) -> FlowEndpoint? {
+        if path.count == self.paths.callback.count, path.elementsEqual(self.paths.callback) { return .callback }
+        return path.count == self.paths.signOut.count && path.elementsEqual(self.paths.signOut) ? .signOut : nil
+    }
+
+    /// Handles a callback or logout request for whichever client it belongs to.
+    static func respond(_ endpoint: FlowEndpoint, _ info: RequestInfo, by clients: [OIDCLoginFlow]) async
+        -> Authentication.Verdict
+    {
+        for flow in clients {
+            if endpoint == .callback, let attempt = flow.attempt(of: info) { return await flow.complete(attempt, info) }
+            if endpoint == .signOut, info.cookies[flow.sessionManager.seal.clientFingerprint] != nil {
+                return await flow.signOut(info)
+            }
+        }
+        if endpoint == .signOut { return .customResponse(self.signedOut(cookies: []), cause: "no active session") }
+        let advice = "It was started in another browser, or cookies are blocked. Cookies require HTTPS."
+        return self.failure(
+            400,
+            "This sign-in cannot be completed",
+            advice,
+            retryAt: "/",
+            cause: "state does not match the browser's cookie"
+        )
+    }
+
+    // MARK: Login redirect
+
+    /// Redirects a browser to the provider's authorization endpoint.
+    ///
+    /// `state` is bound to a random cookie of that browser. Tabs share the cookie unless they start at the same moment.
+    func begin(_ info: RequestInfo) async -> Authentication.Verdict {
+        let metadata: OIDCProviderMetadata
+        do throws(OIDCError) { metadata = try await self.sessionManager.provider.freshMetadata() } catch {
+            return Self.failure(error, retryAt: info.target)
+        }
+        var random = SystemRandomNumberGenerator()
+        let known = info.cookies.names(after: "tab-").first {
+            $0.utf8.count == 22 && $0.utf8.allSatisfy(Base64.isURLDigit)
+        }
+        let browser = known ?? Base64.text(of: random.bytes(16), as: .url)
+        let seconds = OIDCLoginAttempt.lifetime / 1_000
+        var cookies = [OIDCCookies.setCookieHeader("tab-\(browser)", Array("1".utf8), seconds: seconds)]
+        var attempt = OIDCLoginAttempt(target: info.target, now: WallClock.milliseconds, using: &random)
+        if info.target.utf8.count > Self.maxTargetSize {
+            let page = Base64.encode(Array(info.target.utf8), as: .url)
+            if page.count <= OIDCSession.cookieSizeMax {
+                cookies.append(OIDCCookies.setCookieHeader("page", page, seconds: seconds))
+            }
+            let path = info.target.prefix { $0 != "?" }
+            attempt.target = "\(path.utf8.count > Self.maxTargetSize ? "/" : path) \(Self.digest(of: page))"
+        }
+        let state = self.sessionManager.seal.seal(attempt, context: "state \(info.host) \(browser)", using: &random)
+        let url = metadata.loginURL(
+            attempt,
+            state: String(decoding: state, as: UTF8.self),
+            callback: self.callback(for: info)
+        )
+        return .customResponse(Self.redirect(to: url, cookies: cookies), cause: Authentication.noCredentials)
+    }
+
+    private static func digest(of page: [UInt8]) -> String {
+        Base64.text(of: Array(SHA256.hash(page).prefix(18)), as: .url)
+    }
+
+    private func callback(for info: RequestInfo) -> String {
+        info.origin + String(decoding: self.paths.callback, as: UTF8.self)
+    }
+
+    // MARK: Callback
+
+    private func attempt(of info: RequestInfo) -> OIDCLoginAttempt? {
+        guard let state = info.query["state"].map({ Array($0.utf8) }) else { return nil }
+        return info.cookies.names(after: "tab-").lazy.compactMap {
+            self.sessionManager.seal.open(OIDCLoginAttempt.self, state, context: "state \(info.host) \($0)")
+        }.first
+    }
+
+    private func complete(_ attempt: OIDCLoginAttempt, _ info: RequestInfo) async -> Authentication.Verdict {
+        let parts = attempt.target.split(separator: " ")
+        var (target, cookies) = (String(parts.first ?? "/"), [RawHeader]())
+        if parts.count == 2, let page = info.cookies["page"], Self.digest(of: page) == parts[1],
+            let bytes = Base64.decode(page, as: .url)
+        {
+            (target, cookies) = (
+                String(decoding: bytes, as: UTF8.self), [OIDCCookies.setCookieHeader("page", [], seconds: 0)]
+            )
+        }
+        // Ignore the code and redirect: a logged-in user gets the page, and anyone else starts a new login.
+        guard WallClock.milliseconds < attempt.startedAt + OIDCLoginAttempt.lifetime,
+            !self.sessionManager.isUsed(attempt)
+        else {
+            return .customResponse(
+                Self.redirect(to: info.origin + target, cookies: cookies),
+                cause: "state expired or already used"
+            )
+        }
+        do throws(OIDCError) {
+            guard try await self.sessionManager.provider.metadata().isValidIssuerParameter(info.query["iss"]) else {
+                throw .rejected("issuer mismatch in callback")
+            }
+            guard info.query["error"] == nil, let code = info.query["code"] else {
+                let code = OIDCError.sanitizedCode(info.query["error"] ?? "no_code")
+                let isUnavailable = code == "server_error" || code == "temporarily_unavailable"
+                throw isUnavailable ? .unavailable("provider returned \(code)") : .rejected("provider returned \(code)")
+            }
+            let session = try await self.sessionManager.begin(
+                attempt,
+                code: code,
+                callback: self.callback(for: info),
+                at: info.host
+            )
+            return .customResponse(
+                Self.redirect(
+                    to: info.origin + target,
+                    cookies: cookies + [self.sessionCookieHeader(for: session, at: info.host)]
+                ),
+                cause: "signed in"
+            )
+        } catch {
+            return Self.failure(error, retryAt: target)
+        }
+    }
+
+    /// Returns the `Set-Cookie` header for a session.
+    func sessionCookieHeader(for session: OIDCSession, at host: String) -> RawHeader {
+        OIDCCookies.setCookieHeader(
+            self.sessionManager.seal.clientFingerprint,
+            self.sessionManager.cookie(of: session, at: host),
+            seconds: (session.end - min(session.end, WallClock.milliseconds)) / 1_000 + 1
+        )
+    }
+
+    // MARK: Logout
+
+    private func signOut(_ info: RequestInfo) async -> Authentication.Verdict {
+        guard !info.isCrossOrigin else {
+            let page = Self.page(
+                200,
+                "Sign out?",
+                "Another site sent you to this page.",
+                link: ("Sign out", self.signOutPath)
+            )
+            return .customResponse(page, cause: "cross-site logout needs confirmation")
+        }
+        let cookies = [OIDCCookies.setCookieHeader(self.sessionManager.seal.clientFingerprint, [], seconds: 0)]
+        guard
+            let presented = info.cookies[self.sessionManager.seal.clientFingerprint].flatMap({
+                self.sessionManager.open($0, at: info.host)
+            })
+        else {
+            return .customResponse(Self.signedOut(cookies: cookies), cause: "no active session")
+        }
+        let (session, provider) = (
+            self.sessionManager.fullSession(presented, at: info.host), self.sessionManager.provider
+        )
+        await self.sessionManager.end(session)
+        let metadata = try? await provider.freshMetadata()
+        if metadata != nil { await provider.revoke(session.refreshToken) }
+        guard let url = metadata?.logoutURL(idToken: session.idToken) ?? provider.client.postLogoutURL else {
+            return .customResponse(Self.signedOut(cookies: cookies), cause: "signed out")
+        }
+        return .customResponse(Self.redirect(to: url, cookies: cookies), cause: "signed out")
+    }
+
+    private var signOutPath: String { String(decoding: self.paths.signOut, as: UTF8.self) }
+
+    // MARK: Responses
+
+    func forbidden(_ user: String) -> RouteResponse {
+        let advice = "You are signed in as \(user). If you need access, contact the site administrator."
+        return Self.page(403, "You may not see this page", advice, link: ("Sign out", self.signOutPath))
+    }
+
+    private static func signedOut(cookies: [RawHeader]) -> RouteResponse {
+        let advice = "You may still be signed in to your identity provider."
+        return self.page(200, "You are signed out of this site", advice, link: ("Sign in again", "/"), cookies: cookies)
+    }
+
+    private static func failure(_ failure: OIDCError, retryAt target: String) -> Authentication.Verdict {
+        guard case .unavailable = failure else {
+            return self.failure(
+                403,
+                "You are not signed in",
+                "The sign-in was refused.",
+                retryAt: target,
+                cause: failure.message
+            )
+        }
+        let advice = "The identity provider is unavailable. Please try again in a few minutes."
+        return self.failure(
+            503,
+            "Signing in is not possible right now",
+            advice,
+            retryAt: target,
+            cause: failure.message
+        )
+    }
+
+    private static func failure(_ status: Int, _ title: String, _ advice: String, retryAt target: String, cause: String)
+        -> Authentication.Verdict
+    {
+        // The `/.` prefix keeps a path that starts with `//` from being read as a host.
+        .customResponse(self.page(status, title, advice, link: ("Try again", "/." + target)), cause: cause)
+    }
+
+    private static func page(
+        _ status: Int,
+        _ title: String,
+        _ advice: String,
+        link: (text: String, target: String),
+        cookies: [RawHeader] = []
+    ) -> RouteResponse {
+        let metadata = ErrorResponseInfo(
+            status: status,
+            phrase: "\(ReasonPhrase.of(status))",
+            reason: "",
+            time: WallClock.now.timestamp + "Z",
+            requestID: ""
+        )
+        let type: RawHeader = ("Content-Type", Array("text/html; charset=utf-8".utf8))
+        return self.respond(
+            status,
+            cookies + [type],
+            body: DefaultErrorPage.page(metadata, title: title, advice: advice, link: link)
+        )
+    }
+
+    /// Redirects with 303, so that browsers do not resubmit a form (RFC 9700 section 4.12).
+    private static func redirect(to url: String, cookies: [RawHeader]) -> RouteResponse {
+        self.respond(303, cookies + [("Location", Array(url.utf8))], body: "")
+    }
+
+    private static func respond(_ status: Int, _ headers: [RawHeader], body: String) -> RouteResponse {
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n")
+        for field in headers { head.write(field) }
+        head.writeString(
+            "Cache-Control: no-store\r\nReferrer-Policy: no-referrer\r\nContent-Length: \(body.utf8.count)\r\n"
+        )
+        return RouteResponse(status: status, head: head, body: ByteBuffer(string: body))
+    }
+}

@@ -1,0 +1,193 @@
+import ApusConfiguration
+import Auth
+import Base
+import Certificates
+import Logging
+import NIOConcurrencyHelpers
+import NIOCore
+import NIOPosix
+
+/// Sends requests to the OpenID provider on behalf of one OIDC client.
+final class OIDCProviderClient: Sendable {
+    /// How long a discovery result, successful or not, stands for the provider's availability.
+    private static let discoveryCacheTime = Duration.seconds(5)
+    private static let timeouts = (description: Duration.seconds(3), tokens: Duration.seconds(10))
+    /// The limit on concurrent requests, since anyone can submit bogus authorization codes.
+    private static let maxRequests = 256
+
+    private struct State {
+        var http: HTTPClient?
+        var discovery: (time: ContinuousClock.Instant, task: Task<Result<OIDCProviderMetadata, OIDCError>, Never>)?
+        /// The result of the last successful discovery.
+        var metadata: OIDCProviderMetadata?
+        var keys: (time: ContinuousClock.Instant, set: JWKSet)?
+        var requests = 0
+        var lastError: String?
+    }
+
+    let client: Route.OIDC.Client
+    private let eventLoop: any EventLoop
+    private let logger: Logger
+    private let state = NIOLockedValueBox(State())
+
+    init(_ client: Route.OIDC.Client, eventLoop: any EventLoop, logger: Logger) {
+        (self.client, self.eventLoop, self.logger) = (client, eventLoop, logger)
+    }
+
+    /// Returns recently fetched metadata, sharing one request between callers.
+    ///
+    /// Throws if the provider is unavailable.
+    func freshMetadata() async throws(OIDCError) -> OIDCProviderMetadata {
+        let task = self.state.withLockedValue { state in
+            if let discovery = state.discovery, .now - discovery.time < Self.discoveryCacheTime {
+                return discovery.task
+            }
+            let task = Task { await self.discover() }
+            state.discovery = (.now, task)
+            return task
+        }
+        return try await task.value.get()
+    }
+
+    /// Returns cached metadata of any age, fetching it if there is none.
+    func metadata() async throws(OIDCError) -> OIDCProviderMetadata {
+        if let metadata = self.state.withLockedValue({ $0.metadata }) { return metadata }
+        return try await self.freshMetadata()
+    }
+
+    private func discover() async -> Result<OIDCProviderMetadata, OIDCError> {
+        do throws(OIDCError) {
+            let document = try await self.get(
+                OIDCProviderMetadata.discoveryURL(of: self.client.issuer),
+                timeout: Self.timeouts.description
+            )
+            let metadata = try OIDCProviderMetadata(document: document, for: self.client)
+            self.state.withLockedValue { ($0.metadata, $0.lastError) = (metadata, nil) }
+            return .success(metadata)
+        } catch {
+            self.logUnavailable(error)
+            return .failure(error)
+        }
+    }
+
+    /// Logs that the provider is unavailable, unless the reason is unchanged.
+    private func logUnavailable(_ failure: OIDCError) {
+        guard case .unavailable(let reason) = failure else { return }
+        let hasChanged = self.state.withLockedValue { state in
+            defer { state.lastError = reason }
+            return state.lastError != reason
+        }
+        guard hasChanged else { return }
+        self.logger.error(
+            "OIDC provider unavailable; existing sessions remain valid",
+            metadata: ["issuer": "\(self.client.issuer)", "reason": "\(reason)"]
+        )
+    }
+
+    // MARK: Tokens
+
+    /// Exchanges an authorization code or refresh token for tokens.
+    func tokens(for grant: OIDCProviderMetadata.Pairs) async throws(OIDCError) -> OIDCTokenResponse {
+        let metadata = try await self.metadata()
+        do throws(OIDCError) {
+            let response = try await self.post(grant, to: metadata.tokenEndpoint, by: metadata)
+            return try OIDCTokenResponse(status: response.status, body: response.body)
+        } catch {
+            self.logUnavailable(error)
+            throw error
+        }
+    }
+
+    /// Returns the claims of the verified ID token, supplemented by the UserInfo endpoint.
+    func claims(in tokens: OIDCTokenResponse, for session: OIDCSession) async throws(OIDCError) -> Claims {
+        let (metadata, now) = (try await self.metadata(), Int(WallClock.seconds))
+        let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
+        var claims = known.flatMap { try? tokens.verifiedClaims(keys: $0, client: self.client, for: session, now: now) }
+        if claims == nil {
+            // The provider may have new keys.
+            guard let keys = try? JWKSet(document: try await self.get(metadata.jwksURI)) else {
+                let failure = OIDCError.unavailable("cannot load the provider's JWKS")
+                self.logUnavailable(failure)
+                throw failure
+            }
+            self.state.withLockedValue { $0.keys = (.now, keys) }
+            claims = try tokens.verifiedClaims(keys: keys, client: self.client, for: session, now: now)
+        }
+        guard let claims else { throw .rejected("provider returned no ID token") }
+        guard let endpoint = metadata.userInfoEndpoint, let access = tokens.access else { return claims }
+        let response = try await self.send(
+            endpoint,
+            headers: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
+        )
+        guard response.status < 500, response.status != 429 else {
+            throw .unavailable("UserInfo endpoint returned status \(response.status)")
+        }
+        // Some providers reject access tokens meant for other audiences, and some return a signed response.
+        guard response.status == 200, let more = Claims(json: response.body) else { return claims }
+        guard more["sub"] == claims["sub"] else { throw .rejected("UserInfo sub differs from the ID token") }
+        return claims.adding(more)
+    }
+
+    /// Revokes a refresh token if the provider has a revocation endpoint (RFC 7009).
+    func revoke(_ token: String) async {
+        guard !token.isEmpty, let metadata = try? await self.metadata(), let endpoint = metadata.revocationEndpoint
+        else { return }
+        _ = try? await self.post([("token", token), ("token_type_hint", "refresh_token")], to: endpoint, by: metadata)
+    }
+
+    // MARK: Requests
+
+    private func get(_ url: String, timeout: Duration = OIDCProviderClient.timeouts.tokens) async throws(OIDCError)
+        -> [UInt8]
+    {
+        let response = try await self.send(url, headers: [("Accept", "application/json")], timeout: timeout)
+        guard response.status == 200 else { throw .unavailable("provider returned status \(response.status)") }
+        return response.body
+    }
+
+    private func post(_ pairs: OIDCProviderMetadata.Pairs, to url: String, by metadata: OIDCProviderMetadata)
+        async throws(OIDCError)
+        -> HTTPClient.Response
+    {
+        let request = metadata.request(pairs)
+        let response = try await self.send(url, method: "POST", headers: request.fields, body: request.body)
+        // A provider may advertise both client authentication methods but accept only one per client.
+        let isClientRefused =
+            response.status == 401
+            || response.status == 400 && Claims(json: response.body)?["error"] == .string("invalid_client")
+        guard isClientRefused, let other = metadata.usingClientSecretBasic else { return response }
+        return try await self.post(pairs, to: url, by: other)
+    }
+
+    private func send(
+        _ url: String,
+        method: String = "GET",
+        headers: OIDCProviderMetadata.Pairs,
+        body: [UInt8] = [],
+        timeout: Duration = OIDCProviderClient.timeouts.tokens
+    ) async throws(OIDCError) -> HTTPClient.Response {
+        let count = self.state.withLockedValue { state in
+            state.requests += 1
+            return state.requests
+        }
+        defer { self.state.withLockedValue { $0.requests -= 1 } }
+        guard count <= Self.maxRequests else { throw .unavailable("too many pending provider requests") }
+        guard let address = HTTPURL(url) else { throw .unavailable("invalid provider endpoint URL") }
+        do {
+            return try await self.http().send(
+                HTTPClient.Request(method: method, address, headers: headers, body: body, timeout: timeout)
+            )
+        } catch {
+            throw .unavailable("provider request failed: \((error as? HTTPClient.Failure)?.text ?? "\(error)")")
+        }
+    }
+
+    private func http() async throws -> HTTPClient {
+        if let known = self.state.withLockedValue({ $0.http }) { return known }
+        let made = try await NIOThreadPool.singleton.runIfActive {
+            try HTTPClient(trusting: self.client.caFile, eventLoop: self.eventLoop)
+        }
+        self.state.withLockedValue { $0.http = made }
+        return made
+    }
+}

@@ -1,0 +1,74 @@
+import Backends
+import EventLoops
+
+/// One event loop's requests that wait for a backend to recover, such as while the only backend restarts.
+///
+/// The oldest request tries to connect every 100 ms. If the connection survives until the next tick, all requests
+/// proceed. An unreachable backend therefore gets few connection attempts, however many requests wait. Confined to its
+/// event loop.
+final class BackendRecoveryQueue: TimedObject {
+    /// Nanoseconds between two attempts to connect.
+    private static let interval: UInt64 = 100_000_000
+
+    private unowned(unsafe) let pool: LoopPool
+    private let waiters = PoolWaitQueue()
+    private var count = 0
+    /// Whether the pool's last connection attempt succeeded.
+    var isReachable = false
+
+    init(of pool: LoopPool) { self.pool = pool }
+
+    /// The request that has waited the longest.
+    var first: (any PoolWaiter)? { self.waiters.first }
+
+    func insert(_ client: any PoolWaiter) {
+        self.waiters.insert(client)
+        self.count += 1
+        if self.count == 1 { self.setTimer() }
+    }
+
+    func remove(_ client: any PoolWaiter) {
+        guard self.waiters.remove(client) else { return }
+        self.count -= 1
+        self.pool.shared.outage.leave()
+        // The wheel does not keep its objects alive.
+        if self.count == 0 { self.pool.worker.timers.remove(self) }
+    }
+
+    override func deadlineReached(now: UInt64) {
+        // Bound the loop: a request that finds no backend returns to the head of the queue.
+        for _ in 0..<(self.isReachable ? self.count : 1) { self.tryFirst() }
+        if self.count > 0 { self.setTimer() }
+    }
+
+    /// Lets the oldest request look for a backend.
+    func tryFirst() { _ = self.first?.retryPick() }
+
+    private func setTimer() {
+        let worker = self.pool.worker
+        worker.timers.set(self, now: worker.now, after: Self.interval)
+    }
+}
+
+extension LoopPool {
+    /// Queues a request until a backend recovers.
+    ///
+    /// Returns false if the queue is full or the outage is too long for a restart.
+    func awaitRecovery(_ client: any PoolWaiter, hasWaited: Bool, now: UInt64) -> Bool {
+        let outage = self.shared.outage
+        outage.begin(now: now)
+        guard hasWaited || outage.isRecent(now: now),
+            outage.enter(limit: self.settings.queueLimit - self.shared.waiting)
+        else { return false }
+        let queue = self.recoveryQueue ?? BackendRecoveryQueue(of: self)
+        self.recoveryQueue = queue
+        queue.insert(client)
+        return true
+    }
+
+    /// Ends the outage after a successful connection.
+    func backendReached() {
+        self.shared.outage.end()
+        self.recoveryQueue?.isReachable = true
+    }
+}

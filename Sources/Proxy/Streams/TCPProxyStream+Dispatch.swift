@@ -1,0 +1,269 @@
+import Backends
+import Balancing
+import Certificates
+import EventLoops
+import HTTPWire
+import NIOCore
+import NIOSSL
+import Routing
+
+/// Backend selection for TCP streams: routing, queueing, connecting and retrying.
+extension TCPProxyStream {
+    /// Finds the pool by the listener's routes, and a backend in it.
+    func findBackend(now: UInt64) {
+        self.worker.exchangeCount += 1
+        self.isInFlight = true
+        guard let index = self.listener.settings.streamRouter?.pool(for: self.hello, from: self.source.address) else {
+            self.end(.noRoute)
+            return
+        }
+        self.use(self.listener.pools[index], now: now)
+    }
+
+    /// Looks for a backend in a pool.
+    private func use(_ pool: LoopPool, now: UInt64) {
+        self.pool = pool
+        // A stream is hashed by its client's address, whatever the pool's `hash_key` is, since it has nothing else.
+        let isHashed = if case .none = pool.settings.hashKey { false } else { true }
+        self.hashKey = isHashed ? HashKeySource.clientKey(self.source.address) : 0
+        self.dispatch(pool, now: now)
+    }
+
+    /// Connects to a backend, or queues the stream, or ends it with `reason` if no backend is left.
+    private func dispatch(_ pool: LoopPool, orEnd reason: LocalResponseReason = .noBackend, now: UInt64) {
+        // New streams join the back of the queue; a retry has already waited.
+        if self.tried.isEmpty, pool.hasWaiting {
+            self.enterQueue(pool, now: now)
+            return
+        }
+        switch pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
+        case .backend(let lease): self.connect(lease, of: pool, now: now)
+        case .full: self.enterQueue(pool, now: now)
+        case .none: self.end(reason)
+        }
+    }
+
+    // MARK: Waiting
+
+    private func enterQueue(_ pool: LoopPool, now: UInt64) {
+        guard pool.enqueue(self) else {
+            self.end(.queueFull)
+            return
+        }
+        self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout)
+        if pool.isRetired {
+            self.move(to: pool.successor)
+            return
+        }
+        // A slot may have become free between the pick and entering the queue, and nothing else would wake this stream.
+        pool.dispatchQueued()
+    }
+
+    func retryPick() -> Bool {
+        guard let pool = self.pool, self.isWaiting else { return true }
+        let now = self.worker.now
+        switch pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
+        case .backend(let lease):
+            pool.dequeue(self)
+            self.connect(lease, of: pool, now: now)
+            return true
+        case .full:
+            return false
+        case .none:
+            self.end(.noBackend)
+            return true
+        }
+    }
+
+    func move(to successor: LoopPool?) {
+        guard let pool = self.pool, self.isWaiting else { return }
+        pool.dequeue(self)
+        guard let successor else {
+            self.end(.noBackend)
+            return
+        }
+        self.tried = TriedBackends()
+        self.backend = nil
+        self.use(successor, now: self.worker.now)
+    }
+
+    // MARK: Connecting
+
+    /// Opens a connection to the leased backend.
+    private func connect(_ lease: consuming Lease, of pool: LoopPool, now: UInt64) {
+        let backend = lease.backend
+        self.backend = backend
+        self.lease = consume lease
+        self.machine.connecting()
+        guard let round = AddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
+            self.backendFailed(.backendUnreachable, now: now)
+            return
+        }
+        backend.counts.connects &+= 1
+        self.connect(round, of: pool, now: now)
+    }
+
+    /// Connects to one address of the backend.
+    private func connect(_ round: AddressFailover, of pool: LoopPool, now: UInt64) {
+        self.round = round
+        self.setDeadline(.connecting, now: now, after: round.timeout)
+        guard let upstream = self.openConnection(to: round.address, of: pool) else {
+            self.backendFailed(.backendUnreachable, now: now)
+            return
+        }
+        self.upstream = upstream
+    }
+
+    /// Starts connecting.
+    ///
+    /// Returns nil if TLS setup fails.
+    private func openConnection(to address: SocketAddress, of pool: LoopPool) -> TCPStreamSide? {
+        let connector = self.worker.connector
+        guard let secured = pool.shared.tls else {
+            let connection = connector.connect(to: address, by: nil, for: self.worker)
+            return TCPStreamSide(.backend, of: self, on: connection, tls: nil)
+        }
+        guard let endpoint = self.backend?.shared.endpoint,
+            let handler = try? secured.handler(
+                for: endpoint,
+                host: self.hello?.serverName.flatMap { BackendSNI.ofHost($0) },
+                isStream: true
+            )
+        else { return nil }
+        let tls = TLSConnectionState(handler)
+        // With TLS, the PROXY header precedes the handshake; otherwise it goes out with the client's first bytes.
+        let header = self.outboundProxyHeader(for: pool)
+        let connection = connector.connect(to: address, by: tls, after: header, for: self.worker)
+        return TCPStreamSide(.backend, of: self, on: connection, tls: tls)
+    }
+
+    /// Tries the backend's next address after a connect error.
+    ///
+    /// - Returns: The final error, or nil if another address is being tried.
+    func tryNextAddress(after error: any Error, now: UInt64) -> (any Error)? {
+        guard let round = self.round.take(), let pool = self.pool else { return error }
+        switch round.failed(error) {
+        case .next(let rest):
+            self.connect(rest, of: pool, now: now)
+            return nil
+        case .exhausted(let reason):
+            return reason
+        }
+    }
+
+    /// The PROXY header for the backend; nil in pools that send none.
+    private func outboundProxyHeader(for pool: LoopPool) -> ByteBuffer? {
+        pool.settings.sendProxy.map {
+            ByteBuffer(bytes: ProxyProtocolHeader(endpoints: self.clientAddresses).bytes($0))
+        }
+    }
+
+    /// The client's address and the one that it connected to; nil for a Unix socket.
+    private var clientAddresses: ProxyProtocolHeader.AddressPair? {
+        if let route = self.proxyHeader?.endpoints { return route }
+        guard let address = self.source.address, let destination = self.client?.connection.localEndpoint else {
+            return nil
+        }
+        return ProxyProtocolHeader.AddressPair(
+            source: ProxyProtocolHeader.AddressAndPort(address, port: self.source.port),
+            destination: destination
+        )
+    }
+
+    /// Starts forwarding once the backend connection and any TLS handshake are complete.
+    func connected(_ upstream: TCPStreamSide, now: UInt64) {
+        guard self.upstream === upstream, let client = self.client, let pool = self.pool, let backend = self.backend
+        else { return }
+        // The backend has left the pool, or its streams were ended, while this one was still connecting.
+        guard !pool.endsStreams(at: backend) else {
+            self.detachUpstream()
+            self.backendFailed(.backendWithdrawn, now: now)
+            return
+        }
+        backend.counts.requests &+= 1
+        self.round = nil
+        self.record.connected = now
+        self.record.counter = self.listener.streamCounters.begin(at: backend.shared, of: pool)
+        upstream.join(client)
+        client.join(upstream)
+        let action = self.machine.connected()
+        if upstream.tls == nil, let header = self.outboundProxyHeader(for: pool) { upstream.connection.enqueue(header) }
+        if let held = self.pendingInput {
+            self.pendingInput = nil
+            self.bytesForwarded(held.readableBytes, from: .client)
+            upstream.connection.enqueue(held)
+        }
+        if backend.speaksFirst == false, upstream.tls == nil, !upstream.connection.needsFlush {
+            upstream.connection.holdHandshake(true)
+            self.setDeadline(.firstBytes, now: now, after: Self.firstBytesTimeout)
+        } else {
+            self.startIdleTimer(now: now)
+        }
+        upstream.connection.flush()
+        self.perform(action, now: now)
+        client.readMore()
+    }
+
+    /// Nanoseconds for which the final ACK of the backend's TCP handshake waits for the client's first bytes.
+    ///
+    /// Sending both in one packet wakes the backend once instead of twice. The timer wheel may add up to 20 ms.
+    private static let firstBytesTimeout: UInt64 = 10_000_000
+
+    /// Sends the delayed ACK, unless the client's bytes have already carried it.
+    func stopAwaitingFirstBytes(now: UInt64) {
+        self.upstream?.connection.holdHandshake(false)
+        self.startIdleTimer(now: now)
+    }
+
+    /// Gives the TLS handshake the rest of the connect timeout once TCP has connected.
+    func backendAccepted(now: UInt64) {
+        guard let round = self.round.take() else { return }
+        self.setDeadline(.connecting, now: now, after: round.deadline > now ? round.deadline - now : 1)
+    }
+
+    /// Handles a timeout of the TCP connect or the TLS handshake.
+    func connectTimedOut(now: UInt64) {
+        self.detachUpstream()
+        let began = self.lease?.began ?? now
+        let error = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- began)))
+        guard let reason = self.tryNextAddress(after: error, now: now) else { return }
+        self.backend?.counts.connectFailures &+= 1
+        self.backendFailed(LocalResponseReason(connectError: reason), now: now)
+    }
+
+    /// Resets the backend connection and detaches it from this stream.
+    func detachUpstream() {
+        let upstream = self.upstream
+        self.upstream = nil
+        self.client?.detach()
+        upstream?.abandon()
+    }
+
+    /// Retries on another backend after a failure that occurred before any bytes were exchanged.
+    func backendFailed(_ reason: LocalResponseReason, now: UInt64) {
+        guard let pool = self.pool, let failed = self.backend else { return }
+        self.endLease()
+        if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }
+        guard self.machine.mayTryAgain, self.tried.insert(failed) else {
+            self.end(reason)
+            return
+        }
+        self.record.retries += 1
+        if self.worker.accessLog != nil {
+            self.record.failedAttempts.addAttempt(BackendFailure(reason), of: failed.shared.name)
+        }
+        failed.counts.retries &+= 1
+        self.dispatch(pool, orEnd: reason, now: now)
+    }
+
+    /// Releases the backend slot.
+    func endLease() {
+        guard let lease = self.lease.take() else { return }
+        // The backend may be closing connections on accept. Failover works only before client bytes are sent, so stop
+        // delaying the ACK.
+        if self.record.bytesOut == 0, self.backend?.speaksFirst == false { self.backend?.speaksFirst = nil }
+        self.record.counter?.open -= 1
+        self.record.counter = nil
+        _ = consume lease
+    }
+}

@@ -1,0 +1,260 @@
+import Backends
+import Certificates
+import EventLoops
+import Glibc
+import HTTPWire
+import NIOCore
+import NIOSSL
+import Routing
+
+/// The preamble of a TCP stream: a PROXY header, the ClientHello if routing needs it, and the TLS handshake.
+extension TCPProxyStream {
+    /// Serves a client connection that has no delegate yet, once it opens.
+    ///
+    /// Call this on its event loop.
+    static func begin(on connection: Connection, dispatcher: ConnectionDispatcher, router: TCPRouter) {
+        let stream = TCPProxyStream(worker: dispatcher.worker, listener: dispatcher.listener)
+        let proxySources = dispatcher.listener.settings.acceptProxy
+        stream.attachClient(connection, tls: nil)
+        if !proxySources.isEmpty, proxySources.contains(stream.source.address) {
+            stream.pendingSteps.append(.proxyHeader)
+        }
+        if router.inspectsClientHello { stream.pendingSteps.append(.hello) }
+    }
+
+    /// Adds the handlers that terminate a client's TLS, on its event loop and before the channel is active.
+    ///
+    /// If a PROXY header is expected, its handler must already be in the pipeline. Throws if the channel is closed.
+    static func begin(
+        on channel: any Channel,
+        dispatcher: ConnectionDispatcher,
+        router: TCPRouter,
+        tls: ListenerTLS,
+        expectsProxyHeader: Bool
+    ) throws {
+        let pipeline = channel.pipeline.syncOperations
+        let stream = TCPProxyStream(worker: dispatcher.worker, listener: dispatcher.listener)
+        if expectsProxyHeader { stream.pendingSteps.append(.proxyHeader) }
+        if router.inspectsClientHello {
+            let handler = ClientHelloHandler()
+            try pipeline.addHandler(handler)
+            stream.helloHandler = handler
+            stream.pendingSteps.append(.hello)
+        }
+        stream.pendingSteps.append(.handshake)
+        let secured = try tls.begin(in: pipeline)
+        stream.clientTLS = secured
+        let connection = try Connection.attach(pipeline, tls: secured, on: dispatcher.worker.sockets)
+        stream.attachClient(connection, tls: secured)
+    }
+
+    private func attachClient(_ connection: Connection, tls: ClientTLS?) {
+        self.client = TCPStreamSide(.client, of: self, on: connection, tls: tls)
+        self.worker.streams.append(self)
+        self.worker.clients.slots.forceAcquire()
+        self.listener.metrics.connections += 1
+        self.listener.metrics.accepted &+= 1
+        self.record.started = self.worker.now
+        let remote = connection.remoteEndpoint
+        self.source = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)
+    }
+
+    func opened(_ side: TCPStreamSide) {
+        let now = self.worker.now
+        switch side.side {
+        case .client:
+            if self.pendingSteps.first == .proxyHeader || self.admitClient(now: now) { self.awaitNext(now: now) }
+        case .backend: if side.tls == nil { self.connected(side, now: now) } else { self.backendAccepted(now: now) }
+        }
+    }
+
+    // MARK: Preamble
+
+    /// Handles bytes while the sides are not joined: the client's are parsed or buffered, and the backend's are
+    /// dropped.
+    func received(_ bytes: ByteBuffer, from side: TCPStreamStateMachine.Side) {
+        guard side == .client, self.machine.phase != .open, self.machine.phase != .finished else { return }
+        if self.pendingInput == nil {
+            self.pendingInput = bytes
+        } else {
+            self.pendingInput?.writeImmutableBuffer(bytes)
+        }
+        while self.machine.phase == .readingPreamble, let step = self.pendingSteps.first, self.parse(step) {}
+        if self.pendingInput?.readableBytes == 0 { self.pendingInput = nil }
+    }
+
+    /// Parses one preamble step.
+    ///
+    /// Returns false if it is incomplete or invalid.
+    private func parse(_ step: PreambleStep) -> Bool {
+        guard let pending = self.pendingInput else { return false }
+        switch step {
+        case .proxyHeader:
+            switch pending.withUnsafeReadableBytes({ ProxyProtocolHeader.parse($0) }) {
+            case .incomplete:
+                return false
+            case .failed:
+                self.listener.metrics.reasons[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
+                self.client?.connection.close()
+                return false
+            case .complete(let header, let length):
+                self.pendingInput?.moveReaderIndex(forwardBy: length)
+                self.proxyHeaderReceived(header)
+            }
+        case .hello:
+            let outcome = pending.withUnsafeReadableBytes { self.helloReader.read($0) }
+            guard outcome != .incomplete else { return false }
+            self.received(outcome)
+        case .handshake:
+            return false
+        }
+        return true
+    }
+
+    /// Handles a PROXY header or ClientHello reported by a channel handler.
+    func handleEvent(_ event: Any) {
+        switch event {
+        case let header as ProxyProtocolHeader: self.proxyHeaderReceived(header)
+        case let outcome as ClientHelloReader.Outcome: self.received(outcome)
+        default: break
+        }
+    }
+
+    /// Waits for the next preamble step, or connects right away if none is left, since the backend may speak first.
+    private func awaitNext(now: UInt64) {
+        switch self.pendingSteps.first {
+        case .hello where !self.needsHello:
+            self.skipHello()
+        case .proxyHeader, .hello:
+            self.setDeadline(.preamble, now: now, after: self.listener.settings.headTimeout)
+        case .handshake:
+            guard let tls = self.clientTLS else { break }
+            self.listener.beginHandshake(tls, of: self, loops: self.worker.loopCount)
+            self.setDeadline(.preamble, now: now, after: self.listener.settings.handshakes.timeout)
+        case nil:
+            self.machine.preambleCompleted()
+            self.findBackend(now: now)
+        }
+    }
+
+    /// Whether routing needs a ClientHello because no PROXY header has supplied both SNI and ALPN.
+    private var needsHello: Bool {
+        self.listener.settings.streamRouter?.needsHello(of: self.source.address) == true
+            && (self.proxyHeader?.authority == nil || self.proxyHeader?.applicationProtocol == nil)
+    }
+
+    /// Advances past a preamble step, ignoring duplicate or late ones.
+    private func completed(_ step: PreambleStep) {
+        guard self.machine.phase == .readingPreamble, self.pendingSteps.first == step else { return }
+        self.pendingSteps.removeFirst()
+        let now = self.worker.now
+        if step != .proxyHeader || self.admitClient(now: now) { self.awaitNext(now: now) }
+    }
+
+    func proxyHeaderReceived(_ header: ProxyProtocolHeader) {
+        self.proxyHeader = header
+        if let source = header.endpoints?.source {
+            self.source.address = source.address
+            self.source.port = source.port
+        }
+        if header.isSecure == true { self.source.isSecure = true }
+        self.completed(.proxyHeader)
+    }
+
+    /// Handles the result of looking for a ClientHello.
+    func received(_ outcome: ClientHelloReader.Outcome) {
+        self.helloHandler = nil
+        if case .complete(let hello) = outcome { self.hello = hello }
+        // A load balancer that terminates TLS forwards no ClientHello, but its PROXY header may carry SNI and ALPN.
+        if self.hello == nil, let header = self.proxyHeader, let name = header.authority {
+            self.hello = ClientHello(serverName: name, protocols: [header.applicationProtocol].compactMap(\.self))
+        }
+        self.completed(.hello)
+    }
+
+    func handshakeCompleted(_ side: TCPStreamSide) {
+        guard let tls = side.tls, !tls.isEstablished else { return }
+        if side.side == .client, !self.acceptsCertificate(of: tls) {
+            self.failHandshake(.clientCertificate)
+            return
+        }
+        tls.isEstablished = true
+        guard side.side == .client else {
+            self.connected(side, now: self.worker.now)
+            return
+        }
+        if let tls = self.clientTLS { self.listener.handshakes.remove(tls) }
+        self.listener.metrics.handshakes &+= 1
+        self.completed(.handshake)
+    }
+
+    /// Whether the client's certificate, if it was asked for one, is neither expired nor revoked.
+    private func acceptsCertificate(of tls: TLSConnectionState) -> Bool {
+        let listener = self.listener
+        guard listener.settings.requestsClientCertificates, let certificate = tls.handler.peerCertificate else {
+            return true
+        }
+        return listener.settings.tls?.accepts(certificate, at: Int(time(nil))) != false
+    }
+
+    /// Continues without a ClientHello.
+    func skipHello() {
+        if let handler = self.helloHandler { handler.stopWaiting() } else { self.received(.absent) }
+    }
+
+    /// Handles a preamble timeout.
+    ///
+    /// A missing ClientHello is not an error, since the backend may speak first.
+    func preambleTimedOut(now: UInt64) {
+        switch self.pendingSteps.first {
+        case .hello: self.skipHello()
+        case .handshake: self.failHandshake(.timeout)
+        case .proxyHeader, nil: self.end(.headTimeout)
+        }
+    }
+}
+
+extension TCPProxyStream: HandshakeOwner {
+    func failHandshake(_ failure: HandshakeFailure) {
+        guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .readingPreamble else { return }
+        if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
+        self.listener.handshakes.remove(tls)
+        // Close gracefully, since a reset could overtake the TLS alert.
+        self.end(nil, abruptly: false)
+    }
+
+    /// Fails a handshake in progress when the client disconnects.
+    func clientClosedDuringHandshake(_ error: (any Error)?) {
+        guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .readingPreamble, let error else {
+            return
+        }
+        self.failHandshake(HandshakeFailure(error))
+    }
+}
+
+/// Per-client limits.
+extension TCPProxyStream {
+    /// Checks bans and limits against the real client address, and resets the connection if they reject it.
+    private func admitClient(now: UInt64) -> Bool {
+        if self.proxyHeader != nil, self.listener.settings.bans?.rejectsConnection(self.source.address) == true {
+            self.listener.metrics.reasons[Int(LocalResponseReason.banned.rawValue)] &+= 1
+            self.end(nil)
+            return false
+        }
+        guard let limits = self.listener.settings.arrivalLimits else { return true }
+        // A load balancer's own connection, such as a health check, is exempt.
+        if let proxyHeader = self.proxyHeader, proxyHeader.endpoints == nil { return true }
+        switch limits.admit(self.source.address, now: now) {
+        case .unlimited:
+            return true
+        case .counted(let connection):
+            self.clientSlot = connection
+            return true
+        case .rejected(let reason):
+            self.listener.metrics.reasons[Int(reason.rawValue)] &+= 1
+            self.worker.rejectedClients.add(reason, by: self.source.address, at: self.listener.name)
+            self.end(nil)
+            return false
+        }
+    }
+}

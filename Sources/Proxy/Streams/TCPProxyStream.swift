@@ -1,0 +1,141 @@
+import Backends
+import Balancing
+import EventLoops
+import HTTPWire
+import NIOCore
+import Routing
+
+/// A proxied TCP stream: a client connection and its backend connection.
+///
+/// This class performs the actions that ``TCPStreamStateMachine`` returns. Each ``TCPStreamSide`` forwards the bytes that it
+/// receives. Confined to its event loop.
+final class TCPProxyStream: TimedObject, PoolWaiter {
+    enum DeadlinePurpose {
+        /// The next preamble step.
+        case preamble
+        case queue
+        /// The connection to a backend, its handshake included.
+        case connecting
+        /// The client's first bytes, which the final ACK to the backend waits for.
+        case firstBytes
+        /// The next check for activity.
+        case idleCheck
+        /// The close of the remaining side after the other has closed.
+        case lingering
+    }
+
+    /// The steps that precede the client's payload, in order.
+    enum PreambleStep {
+        case proxyHeader
+        case hello
+        case handshake
+    }
+
+    let worker: Worker
+    let listener: LoopListener
+    var machine = TCPStreamStateMachine()
+    var purpose = DeadlinePurpose.preamble
+
+    // The client.
+    /// Nil before the connection is made and once it is gone.
+    var client: TCPStreamSide?
+    var pendingSteps: [PreambleStep] = []
+    /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
+    var helloHandler: ClientHelloHandler?
+    /// Reads the ClientHello where TLS is passed through.
+    var helloReader = ClientHelloReader()
+    var clientTLS: ClientTLS?
+    var hello: ClientHello?
+    var source = RequestClient()
+    /// The stream's slot in `client_limit`, if one is set.
+    var clientSlot: ClientConnectionSlot?
+    /// The client's PROXY header; nil without one.
+    var proxyHeader: ProxyProtocolHeader?
+    /// Client bytes received before the backend connected: one read, plus the kernel's buffer if the client
+    /// half-closed.
+    var pendingInput: ByteBuffer?
+
+    // The backend.
+    var pool: LoopPool?
+    var backend: LoopBackend?
+    /// The stream's slot at ``backend``, if any.
+    var lease: Lease?
+    var upstream: TCPStreamSide?
+    /// The backend addresses being tried; nil once connecting has succeeded or failed.
+    var round: AddressFailover?
+    var tried = TriedBackends()
+    var hashKey: UInt64 = 0
+
+    var record = TCPStreamRecord()
+    /// Whether the stream counts as in flight, which starts with backend selection.
+    var isInFlight = false
+    /// The number of consecutive idle checks without traffic.
+    var idleChecks = 0
+    /// The bytes still queued for both sides at the last check.
+    var unsentBytes = 0
+
+    // Links of the worker's list of streams and of the pool's queue.
+    var nextStream: TCPProxyStream?
+    unowned(unsafe) var previousStream: TCPProxyStream?
+    var isWaiting = false
+    var nextWaiter: (any PoolWaiter)?
+    unowned(unsafe) var previousWaiter: (any PoolWaiter)?
+    var arrivalTime: UInt64 { self.record.started }
+
+    init(worker: Worker, listener: LoopListener) {
+        self.worker = worker
+        self.listener = listener
+    }
+
+    // MARK: Bytes
+
+    /// Counts forwarded bytes and resets the idle timeout.
+    func bytesForwarded(_ count: Int, from side: TCPStreamStateMachine.Side) {
+        self.idleChecks = 0
+        self.machine.bytesForwarded()
+        switch side {
+        case .client:
+            self.record.received(count)
+        case .backend:
+            if self.record.bytesOut == 0, let backend = self.backend {
+                self.pool?.recordSuccess(backend: backend)
+                if backend.speaksFirst != true { backend.speaksFirst = self.record.bytesIn == 0 }
+            }
+            self.record.sent(count)
+        }
+    }
+
+    /// Records bytes that were dropped because the other side can no longer receive.
+    ///
+    /// This does not reset the idle timeout, but it rules out failover, since another backend would miss them.
+    func bytesDiscarded() { self.machine.bytesForwarded() }
+
+    /// Whether to read from a side that has no peer, either for the preamble or to let it finish.
+    ///
+    /// The client's payload stays in the kernel until a backend is connected.
+    func shouldRead(from side: TCPStreamStateMachine.Side) -> Bool {
+        switch self.machine.phase {
+        case .readingPreamble, .open, .finished: true
+        case .pickingBackend, .connecting: side == .backend
+        }
+    }
+
+    // MARK: Time
+
+    /// Sets the only deadline.
+    func setDeadline(_ purpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
+        self.purpose = purpose
+        self.worker.timers.set(self, now: now, after: nanoseconds)
+    }
+
+    override func deadlineReached(now: UInt64) {
+        switch self.purpose {
+        case .preamble: self.preambleTimedOut(now: now)
+        case .queue: self.end(.queueTimeout)
+        case .connecting: self.connectTimedOut(now: now)
+        case .firstBytes: self.stopAwaitingFirstBytes(now: now)
+        case .idleCheck: self.checkIdle(now: now)
+        case .lingering: self.endLingering(now: now)
+        }
+    }
+}

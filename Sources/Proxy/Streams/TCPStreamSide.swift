@@ -1,0 +1,109 @@
+import EventLoops
+import HTTPWire
+import NIOCore
+import NIOSSL
+
+/// One of a TCP stream's two connections, which forwards what it receives to the other.
+///
+/// ``TCPProxyStream`` manages its lifecycle. At most one read is buffered for a slow receiver, and reading pauses
+/// until it is sent.
+///
+/// Confined to its event loop.
+final class TCPStreamSide: ConnectionDelegate {
+    let side: TCPStreamStateMachine.Side
+    /// Nil without TLS.
+    let tls: TLSConnectionState?
+    let connection: Connection
+    /// The error that closed the connection, if any.
+    private(set) var failure: (any Error)?
+    /// The owning stream; nil once this side is abandoned or closed.
+    private var stream: TCPProxyStream?
+    /// The side that bytes are forwarded to, if any.
+    private var other: TCPStreamSide?
+
+    /// Wraps a connection and becomes its delegate.
+    init(
+        _ side: TCPStreamStateMachine.Side,
+        of stream: TCPProxyStream,
+        on connection: Connection,
+        tls: TLSConnectionState?
+    ) {
+        self.side = side
+        self.stream = stream
+        self.connection = connection
+        self.tls = tls
+        connection.highWatermark = 0
+        connection.delegate = self
+    }
+
+    /// Starts forwarding to the other side.
+    func join(_ other: TCPStreamSide) { self.other = other }
+
+    /// Stops forwarding because the other side has closed.
+    func detach() { self.other = nil }
+
+    /// Resets this connection without notifying the stream.
+    func abandon() {
+        self.stream = nil
+        self.other = nil
+        self.connection.reset()
+    }
+
+    // MARK: Events of the connection
+
+    func connected() {
+        self.stream?.opened(self)
+        self.readMore()
+    }
+
+    func tlsEstablished(_ agreed: String?) { self.stream?.handshakeCompleted(self) }
+
+    func userEventTriggered(_ event: Any) { self.stream?.handleEvent(event) }
+
+    func received(_ bytes: ByteBuffer) {
+        guard let other = self.other else {
+            self.stream?.received(bytes, from: self.side)
+            return
+        }
+        if other.connection.isOutputBroken {
+            self.stream?.bytesDiscarded()
+        } else {
+            self.stream?.bytesForwarded(bytes.readableBytes, from: self.side)
+            // They are flushed at the end of the read, in one packet with the FIN if that follows.
+            other.connection.enqueue(bytes)
+        }
+    }
+
+    func readEnded() {
+        self.other?.connection.flush()
+        self.readMore()
+    }
+
+    /// Reads as long as the bytes can be passed on.
+    func readMore() {
+        let isWanted = self.other.map(\.connection.isWritable) ?? self.stream?.shouldRead(from: self.side) ?? false
+        if isWanted { self.connection.read() }
+    }
+
+    func inputEnded() { self.stream?.inputEnded(self) }
+
+    func becameWritable() { self.other?.readMore() }
+
+    func outputBroke() {
+        // If there is another side, it still gets what this one has sent.
+        if self.other == nil { self.connection.close() }
+    }
+
+    func connectionEnded(_ error: (any Error)?) {
+        // An end without TLS's close_notify counts as an orderly end.
+        if self.tls?.isEstablished == true, case NIOSSLError.uncleanShutdown? = error as? NIOSSLError {
+            self.failure = nil
+        } else {
+            self.failure = error
+        }
+        guard let stream = self.stream else { return }
+        self.stream = nil
+        self.other = nil
+        stream.closed(self)
+    }
+}

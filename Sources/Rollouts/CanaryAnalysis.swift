@@ -1,0 +1,185 @@
+import Statistics
+
+/// Compares the canary nodes with the nodes not yet updated, and with their own baseline.
+///
+/// A regression is a rate that exceeds the baseline by a margin and is statistically significant. The two worst time
+/// slices are ignored, so that one spike cannot decide the result.
+struct CanaryAnalysis {
+    /// A category of bad requests whose rate must not rise significantly.
+    private struct Signal {
+        let label: String
+        /// The tolerated absolute increase of the rate.
+        let margin: Double
+        /// Whether the signal can only be evaluated against control traffic.
+        let needsControl: Bool
+        let count: (RequestOutcomes) -> Int
+    }
+
+    /// The minimum number of slices for a verdict.
+    ///
+    /// The next constant limits consecutive slices with backends down or a node unhealthy.
+    private static let slicesMin = 4
+    private static let unhealthySlicesMax = 3
+    /// Thresholds in standard deviations above the limit.
+    ///
+    /// `worse` fails the canary during observation, and `worseAtLast` once time has run out. Above `doubtful`,
+    /// observation continues.
+    private static let deviations = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
+
+    let canaries: Set<String>
+    /// The length of a slice in milliseconds.
+    private let sliceTime: UInt64
+    private var sliceEnd: UInt64
+    /// The canaries' combined outcomes per slice.
+    ///
+    /// The last slice is still open.
+    private var slices = [RequestOutcomes()]
+    private(set) var total = RequestOutcomes()
+    /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
+    private(set) var hasNewSlice = false
+    /// The control nodes' outcomes, by host.
+    private var others: [String: RequestOutcomes] = [:]
+    private var last: [String: RolloutNodeStatus]
+    private var trouble: (slices: Int, text: String) = (0, "")
+
+    /// Starts an analysis from the statuses of the canary and control nodes.
+    init(watching canaries: Set<String>, _ statuses: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
+        (self.canaries, last) = (canaries, statuses)
+        sliceTime = min(max(time / 20, 1_000), 5_000)
+        sliceEnd = now + sliceTime
+    }
+
+    /// Adds the outcomes since the last call.
+    ///
+    /// Returns the name of a canary that has restarted, if any.
+    mutating func add(_ statuses: [String: RolloutNodeStatus], now: UInt64) -> String? {
+        for (name, status) in statuses {
+            guard let former = last.updateValue(status, forKey: name) else { continue }
+            guard former.processNonce == status.processNonce else {
+                if canaries.contains(name) { return name } else { continue }
+            }
+            let added = status.current.outcomes - former.current.outcomes
+            if canaries.contains(name) {
+                slices[slices.count - 1] = slices[slices.count - 1] + added
+                total = total + added
+            } else {
+                others[status.host] = others[status.host, default: RequestOutcomes()] + added
+            }
+        }
+        hasNewSlice = now >= sliceEnd
+        guard hasNewSlice else { return nil }
+        slices.append(RequestOutcomes())
+        sliceEnd = now + sliceTime
+        trouble = currentHealthProblem.map { (trouble.slices + 1, $0) } ?? (0, "")
+        return nil
+    }
+
+    private var currentHealthProblem: String? {
+        let elsewhere = last.filter { !canaries.contains($0.key) }.map(\.value.current.backendsDown).max() ?? 0
+        for (name, node) in last.sorted(by: { $0.key < $1.key }) where canaries.contains(name) {
+            if node.baseline.isHealthy, !node.current.isHealthy { return "\(name) is not ready any more" }
+            if node.current.backendsDown > max(elsewhere, node.baseline.backendsDown) {
+                return
+                    "backends down at \(name): \(node.current.backendsDown), before \(node.baseline.backendsDown), on other hosts \(elsewhere)"
+            }
+        }
+        return nil
+    }
+
+    /// Returns the regressions found, and whether the result is still inconclusive.
+    ///
+    /// `isDue` means that the observation time has elapsed, so fewer slices must suffice. `isLast` means that it cannot
+    /// be extended.
+    func evaluate(isDue: Bool, isLast: Bool) -> (findings: [String], isInDoubt: Bool) {
+        if trouble.slices >= Self.unhealthySlicesMax { return ([trouble.text], false) }
+        guard slices.count > Self.slicesMin || isDue else { return ([], true) }
+        let before = (own: sum(ofWatched: true), others: sum(ofWatched: false))
+        let now = (own: total, others: others.values.reduce(RequestOutcomes(), +))
+        let signals: [Signal] = [
+            Signal(label: "failed", margin: 0.005, needsControl: false) { $0.failures },
+            Signal(label: "were refused", margin: 0.02, needsControl: true) { $0.rejections },
+            Self.slowness(among: [before.own, now.others]),
+        ]
+        let deviations = signals.map { deviation(by: $0, before: before, others: now.others) }
+        let worse = isLast ? Self.deviations.worseAtLast : Self.deviations.worse
+        var found = zip(signals, deviations).filter { $1 > worse }.map { signal, _ in
+            func share(_ all: RequestOutcomes) -> String {
+                all.requests == 0 ? "no requests" : Self.percent(Self.share(signal, all))
+            }
+            return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.label), \(share(now.own)); "
+                + "on other hosts \(share(now.others)), and before \(share(before.own))"
+        }
+        let reasons = now.own.reasons.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
+        if !found.isEmpty, !reasons.isEmpty {
+            found.append("by reason: " + reasons.map { "\($0.key) \($0.value)" }.joined(separator: ", "))
+        }
+        // Requests that never arrive appear in no failure count, so check for a drop in traffic.
+        let expected =
+            before.others.requests < 100
+            ? 0 : Double(now.others.requests) * Double(before.own.requests) / Double(before.others.requests)
+        if expected >= 200, Double(now.own.requests) < expected / 10 {
+            found.append(
+                "\(now.own.requests) requests received; its previous share of traffic predicts \(Int(min(expected, 1e15)))"
+            )
+        }
+        return (found, currentHealthProblem != nil || deviations.contains { $0 > Self.deviations.doubtful })
+    }
+
+    private func sum(ofWatched isWatched: Bool) -> RequestOutcomes {
+        last.filter { canaries.contains($0.key) == isWatched }.reduce(RequestOutcomes()) {
+            $0 + $1.value.baseline.outcomes
+        }
+    }
+
+    /// The number of standard deviations by which the canaries exceed a signal's limit.
+    private func deviation(
+        by signal: Signal,
+        before: (own: RequestOutcomes, others: RequestOutcomes),
+        others: RequestOutcomes
+    ) -> Double {
+        let control = before.own.requests + others.requests
+        guard control >= 50 || !signal.needsControl, signal.count(total) >= 3 else { return -.infinity }
+        let own = Self.conservativeShare(signal, before.own)
+        let baselineGap = max(0, own - Self.share(signal, before.others))
+        let worstHost = self.others.values.map { Self.conservativeShare(signal, $0) }.max() ?? 0
+        let baseline = min(1, max(own, Self.share(signal, others) + baselineGap, worstHost))
+        let limit =
+            baseline * 1.25 + signal.margin + 2 * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
+        let kept = slices.map { (found: Double(signal.count($0)), allowed: limit * Double($0.requests)) }
+            .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(slices.count > Self.slicesMin ? 2 : 0)
+        // Twice the square root of a Poisson count has a standard deviation of one.
+        return 2 * (kept.reduce(0) { $0 + $1.found }.squareRoot() - kept.reduce(0) { $0 + $1.allowed }.squareRoot())
+    }
+
+    /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
+    private static func conservativeShare(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+        let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
+        return min(1, root * root / Double(max(1, all.requests)))
+    }
+
+    /// The signal for requests slower than both twice the baseline's p90 and 25 ms.
+    private static func slowness(among controls: [RequestOutcomes]) -> Signal {
+        let baseline = controls.map { control -> Int in
+            var rest = control.durations.reduce(0, +) * 9 / 10
+            return control.durations.firstIndex { count in
+                rest -= count
+                return rest <= 0
+            } ?? 0
+        }
+        let lowest = TrafficStats.bounds.firstIndex(of: 25_000) ?? 0
+        let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.bounds.count - 1)
+        return Signal(label: "took more than \(TrafficStats.bounds[bound] / 1_000) ms", margin: 0.1, needsControl: true)
+        {
+            $0.durations.dropFirst(bound + 1).reduce(0, +)
+        }
+    }
+
+    private static func share(_ signal: Signal, _ all: RequestOutcomes) -> Double {
+        all.requests == 0 ? 0 : min(1, Double(signal.count(all)) / Double(all.requests))
+    }
+
+    private static func percent(_ share: Double) -> String {
+        let tenths = Int((share * 1_000).rounded())
+        return "\(tenths / 10).\(tenths % 10) %"
+    }
+}

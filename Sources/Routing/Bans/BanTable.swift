@@ -1,0 +1,155 @@
+package import ApusConfiguration
+package import Base
+import HTTPWire
+package import SharedTables
+import Statistics
+import Synchronization
+
+/// A node's bans and offense counts, shared by all event loops and kept across reloads.
+///
+/// Times are Unix milliseconds. An entry's number is a rate limit in requests per minute, or 0 for a full ban.
+package final class BanTable: Sendable {
+    /// How long an expired ban still lengthens the next one.
+    private static let escalationPeriod: UInt64 = 86_400_000
+
+    /// The bans of single clients and of keys.
+    package let clients = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
+    /// Manual bans of whole networks, looked up once per prefix length in use.
+    package let networks = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
+    private let prefixLengthCache = Mutex<(changes: UInt64, all: [Int])>((0, []))
+    private let offenses = Mutex(OffenseCounts())
+    private let lists = Mutex<[String: IPBlocklist]>([:])
+    private let created = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
+    private let node: String
+
+    package init(node: String) { self.node = node }
+
+    /// Whether any ban has ever been recorded.
+    var isUsed: Bool { self.clients.changes != 0 || self.networks.changes != 0 }
+
+    package func table(of subject: BanSubject) -> SharedTable {
+        subject.key.kind >= BanSubject.clientKind ? self.clients : self.networks
+    }
+
+    /// The subject's active entry, if any.
+    package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedTableEntry? {
+        self.table(of: subject)[subject.key].flatMap { $0.end > now() ? $0 : nil }
+    }
+
+    /// The active entry for an address.
+    ///
+    /// A ban takes precedence over a limit, and a client entry over a network entry.
+    package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> SharedTableRecord? {
+        let client = BanSubject(client: address)
+        var found = self.entry(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
+        guard self.networks.changes != 0 else { return found }
+        for length in self.prefixLengths where found?.entry.number != 0 && (length > 96 || !address.isIPv4) {
+            let network = BanSubject.network(IPNetwork(address, prefix: length - (address.isIPv4 ? 96 : 0)))
+            guard let entry = self.entry(of: network, now: now()), found == nil || entry.number == 0 else { continue }
+            found = SharedTableRecord(network.key, entry)
+        }
+        return found
+    }
+
+    private var prefixLengths: [Int] {
+        let changes = self.networks.changes
+        return self.prefixLengthCache.withLock { prefixLengthCache in
+            guard prefixLengthCache.changes != changes else { return prefixLengthCache.all }
+            var all: Set<Int> = []
+            self.networks.forEachBatch { all.formUnion($0.lazy.map { Int($0.key.kind) }) }
+            prefixLengthCache = (changes, all.sorted(by: >))
+            return prefixLengthCache.all
+        }
+    }
+
+    /// The blocklist for a source, which is empty until first loaded.
+    package func list(_ source: BanList) -> IPBlocklist {
+        self.lists.withLock { lists in
+            let list = lists[source.location] ?? IPBlocklist()
+            lists[source.location] = list
+            return list
+        }
+    }
+
+    // MARK: Manual bans
+
+    /// Bans or rate-limits a subject until `end`.
+    ///
+    /// An `end` that is not in the future lifts the ban.
+    package func set(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
+        -> SharedTableRecord?
+    {
+        let entry = self.table(of: subject).update(subject.key) { existing in
+            // Outlive the old entry, so that a returning member cannot resurrect it.
+            var entry = SharedTableEntry(time: now, end: end, expiry: max(end, existing?.expiry ?? 0))
+            (entry.number, entry.isEvictedLast) = (UInt32(clamping: limit), true)
+            entry.content = Packer.bytes(BanInfo(level: 0, reason: reason, origin: self.node))
+            return entry
+        }
+        return entry.map { SharedTableRecord(subject.key, $0) }
+    }
+
+    // MARK: Rules
+
+    /// Counts an offense at this node.
+    func count(_ subject: BanSubject, by rule: CompiledBanRule, now: UInt64) {
+        var one = OffenseReport()
+        (one.rule, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.window)
+        self.add(one, by: rule, now: now)
+        self.clients.announce()
+    }
+
+    /// Counts offenses reported by another node.
+    package func receive(_ offenses: [OffenseReport], now: UInt64) {
+        for some in offenses { self.add(some, by: nil, now: now) }
+    }
+
+    private func add(_ offenses: OffenseReport, by localRule: CompiledBanRule?, now: UInt64) {
+        let previous = self.clients[offenses.subject]
+        // A rate-limited client that keeps offending can still be banned.
+        let since = previous?.number == 0 ? previous?.end ?? 0 : 0
+        guard since <= now,
+            let rule = self.offenses.withLock({ $0.add(offenses, by: localRule, since: since, now: now) })
+        else {
+            return
+        }
+        let entry = self.clients.update(offenses.subject) { existing in
+            if let existing, existing.end > now, existing.number == 0 { return nil }
+            let level = min(32, existing.map { $0.expiry > now ? BanInfo($0).level : 0 } ?? 0) + 1
+            let end = now + rule.duration(level: level)
+            var entry = SharedTableEntry(time: now, end: end, expiry: end + Self.escalationPeriod)
+            entry.content = Packer.bytes(BanInfo(level: level, reason: rule.reason, origin: self.node))
+            return entry
+        }
+        guard let entry else { return }
+        self.created.withLock { created in
+            created.count += 1
+            if created.untold.count < 10 { created.untold.append(SharedTableRecord(offenses.subject, entry)) }
+        }
+    }
+
+    /// Removes and returns the local offenses not yet reported to other members.
+    package func takeUnreportedOffenses() -> [OffenseReport] { self.offenses.withLock { $0.takeUnreported() } }
+
+    /// The first ten bans created by rules on this node since the last call, for logging.
+    package func takeNewBans() -> [SharedTableRecord] {
+        self.created.withLock { created in
+            defer { created.untold = [] }
+            return created.untold
+        }
+    }
+
+    /// The number of bans created by rules on this node.
+    package var createdCount: Int { self.created.withLock { $0.count } }
+
+    /// Removes expired offenses, and blocklists that are not in `sources`.
+    package func sweep(keeping sources: [BanList], now: UInt64) {
+        self.offenses.withLock { $0.sweep(now: now) }
+        self.lists.withLock { lists in
+            for (location, list) in lists where list.count > 0 && !sources.contains(where: { $0.location == location })
+            {
+                lists[location] = nil
+            }
+        }
+    }
+}

@@ -1,0 +1,121 @@
+/// The clients in one shard of ``ClientConnectionCounts``.
+struct ClientCountShard: Sendable {
+    private struct Client {
+        /// The client's connections on this node.
+        var localCount: UInt32 = 0
+        /// The number of nodes that have requested `localCount`.
+        var requesters: UInt32 = 0
+        /// The client's connections on other nodes, as last reported.
+        var remoteCount = 0
+        /// The limit applied to the client's latest connection.
+        var limit: UInt32 = 0
+        /// Whether the client's key is in `reportedKeys`.
+        var isReported = false
+
+        /// Whether the entry holds no state and can be removed.
+        var isRemovable: Bool { self.localCount == 0 && self.remoteCount == 0 && !self.isReported }
+
+        /// Whether the client has reached half of this node's share of the limit.
+        func reachesReportThreshold(_ nodes: Int) -> Bool {
+            nodes > 1 && Int(self.localCount) * 2 * nodes >= Int(self.limit)
+        }
+
+        /// Whether the client must be reported to other nodes.
+        func needsReport(_ nodes: Int) -> Bool {
+            self.localCount > 0 && (self.requesters > 0 || self.reachesReportThreshold(nodes))
+        }
+
+        /// Counts a connection unless the limit is reached.
+        mutating func acquire(limit: Int) -> Bool {
+            guard Int(self.localCount) + self.remoteCount < limit else { return false }
+            self.localCount += 1
+            self.limit = UInt32(clamping: limit)
+            return true
+        }
+
+        /// Marks the client as reported and returns true if it newly needs reporting.
+        mutating func startReportingIfNeeded(_ nodes: Int) -> Bool {
+            guard !self.isReported, self.needsReport(nodes) else { return false }
+            self.isReported = true
+            return true
+        }
+    }
+
+    /// An empty table with a larger capacity than this frees its memory.
+    private static let retainedCapacityMax = 1_024
+
+    private var clients: [UInt64: Client] = [:]
+    /// The keys of clients being reported, possibly including stale ones.
+    private var reportedKeys: [UInt64] = []
+
+    var count: Int { self.clients.count }
+
+    /// Counts a connection unless the client has reached the limit, which `nodes` nodes share.
+    mutating func acquire(_ key: UInt64, limit: Int, nodes: Int) -> Bool {
+        guard self.clients[key, default: Client()].acquire(limit: limit) else { return false }
+        if nodes > 1 { self.scheduleReport(key, nodes) }
+        return true
+    }
+
+    mutating func release(_ key: UInt64) {
+        guard let index = self.clients.index(forKey: key), self.clients.values[index].localCount > 0 else {
+            assertionFailure("client connection count underflow")
+            return
+        }
+        self.clients.values[index].localCount -= 1
+        self.removeIfGone(index)
+    }
+
+    private mutating func removeIfGone(_ index: Dictionary<UInt64, Client>.Index) {
+        guard self.clients.values[index].isRemovable else { return }
+        self.clients.remove(at: index)
+        if self.clients.isEmpty, self.clients.capacity > Self.retainedCapacityMax { self.clients = [:] }
+    }
+
+    private mutating func scheduleReport(_ key: UInt64, _ nodes: Int) {
+        guard let index = self.clients.index(forKey: key) else { return }
+        if self.clients.values[index].startReportingIfNeeded(nodes) { self.reportedKeys.append(key) }
+    }
+
+    // MARK: Other nodes
+
+    /// Finds the clients that need reporting after the node count changes.
+    mutating func reevaluate(nodes: Int) {
+        for key in Array(self.clients.keys) { self.scheduleReport(key, nodes) }
+    }
+
+    /// Appends the current reports and drops clients that no longer need one.
+    mutating func report(_ reports: inout [ClientConnectionCounts.Report], nodes: Int) {
+        guard !self.reportedKeys.isEmpty else { return }
+        let keys = self.reportedKeys
+        self.reportedKeys.removeAll(keepingCapacity: true)
+        for key in keys {
+            guard let index = self.clients.index(forKey: key) else { continue }
+            let client = self.clients.values[index]
+            if client.needsReport(nodes) {
+                self.reportedKeys.append(key)
+                reports.append(
+                    .init(key: key, count: client.localCount, requestsCounts: client.reachesReportThreshold(nodes))
+                )
+            } else {
+                self.clients.values[index].isReported = false
+                self.removeIfGone(index)
+            }
+        }
+    }
+
+    /// Replaces another node's report for a client; nil means no report.
+    mutating func replace(
+        _ old: ClientConnectionCounts.Report?,
+        by new: ClientConnectionCounts.Report?,
+        of key: UInt64,
+        nodes: Int
+    ) {
+        var client = self.clients[key] ?? Client()
+        client.remoteCount += Int(new?.count ?? 0) - Int(old?.count ?? 0)
+        if new?.requestsCounts == true { client.requesters += 1 }
+        if old?.requestsCounts == true { client.requesters -= 1 }
+        self.clients[key] = client.isRemovable ? nil : client
+        self.scheduleReport(key, nodes)
+    }
+}

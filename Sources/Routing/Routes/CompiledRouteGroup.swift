@@ -1,0 +1,76 @@
+package import ApusConfiguration
+import HTTPWire
+
+/// One of a listener's route groups (see `RouteGroup`), compiled into lookup tables.
+package final class CompiledRouteGroup: Sendable {
+    /// The routes as configured.
+    package let routes: [Route]
+    /// All routes by host and path.
+    let table: RouteIndex
+    /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
+    let actions: [RouteActions]
+    /// The cookies, query parameters and body fields that the routes read.
+    let attributes: RequestAttributeIndex
+    /// The first route's target, if that route is unconditional.
+    let catchAllTarget: RouteTarget?
+    // See `Router`.
+    let modifiesResponses: Bool
+    let dependsOnPath: Bool
+    /// The hosts of the routes that depend on the path; nil if such a route matches every host.
+    private let pathDependentHosts: HostPatterns?
+    let bodyLimit: Int
+
+    /// Compiles the routes of the group at index `group`.
+    ///
+    /// With nil `limiters`, the routes have no client limits.
+    ///
+    /// - Throws: ``ErrorPageLoadError``, or ``RegularExpression/Failure`` for an unvalidated configuration.
+    package init(_ routes: [Route], group: Int, limiters: LimiterFactory?, prepared: inout RouteSettingsCache) throws {
+        var actions: [RouteActions] = []
+        var attributes = RequestAttributeRegistry()
+        let compiled = try routes.indices.map { index in
+            let (route, location) = (
+                routes[index].strippingPathOverrideHeaders, RouteLocation(group: group, index: index)
+            )
+            if let pool = route.plainPool {
+                return try CompiledRoute(route, at: location, target: .pool(pool), attributes: &attributes)
+            }
+            actions.append(RouteActions(route, at: location, limiters: limiters, prepared: try prepared.prepare(route)))
+            let target = RouteTarget.actions(Int32(actions.count - 1), group: Int32(group))
+            return try CompiledRoute(route, at: location, target: target, attributes: &attributes)
+        }
+        (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributeIndex(attributes))
+        self.modifiesResponses =
+            actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.cors != nil }
+        self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
+        let hostLists = routes.filter { $0.dependsOnPath }.map(\.match.hosts)
+        var routesByPattern: [[Int]] = []
+        self.dependsOnPath = !hostLists.isEmpty
+        self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatterns(hostLists, routes: &routesByPattern)
+        let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skippedWhenSecureIs == nil
+        self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
+        self.table = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
+    }
+
+    /// Whether a route for this host depends on the path.
+    func dependsOnPath(forHost host: UnsafeRawBufferPointer) -> Bool {
+        self.pathDependentHosts?.narrowest(for: host) != HostPatterns.anyHost
+    }
+
+    /// The first route that matches a request with the normalized `path`.
+    func find(_ request: RequestView, path: UnsafeRawBufferPointer, body: RequestBodyView, budget: MatchBudget)
+        -> RouteMatchResult
+    {
+        guard !self.routes.isEmpty else { return RouteMatchResult(target: .none) }
+        let pattern = self.table.pattern(for: request.parser.request.host.slice(of: request.bytes))
+        let routed = RouteMatchContext(request, path: path, body: body, budget: budget, attributes: self.attributes)
+        return self.table.find(routed, under: pattern)
+    }
+}
+
+extension Route.Match {
+    fileprivate var isUnconditional: Bool {
+        self.hosts.isEmpty && self.path == nil && self.methods.isEmpty && self.headers.isEmpty && self.cookies.isEmpty
+            && self.query.isEmpty && self.maps.isEmpty && self.body == nil && self.client == nil
+    }
+}

@@ -1,0 +1,50 @@
+/// A request for another member's statistics.
+package struct StatisticsQuery: Packable, Sendable, Equatable {
+    package enum Content: UInt8, Sendable {
+        /// Requests a ``NodeReport``.
+        case report = 1
+        /// Requests a ``TimeSeriesSet``.
+        case timeSeries = 2
+    }
+
+    /// The raw content code.
+    ///
+    /// 0 and unknown codes request nothing.
+    private var code: UInt8 = 0
+    /// The pool of the requested backend, or nil for the time series of the node and all pools.
+    package var pool: String?
+    package var backend: String?
+    /// The last step that the requester already has.
+    package var after: UInt64 = 0
+    /// The requester's clock in Unix milliseconds.
+    ///
+    /// Earlier releases send 0.
+    private var clock: UInt64 = 0
+
+    package init() {}
+
+    package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, clock: UInt64 = 0) {
+        code = content.rawValue
+        pool = backend?.name
+        self.backend = backend?.child
+        self.after = after
+        self.clock = clock
+    }
+
+    /// Returns how many steps the requester's clock is ahead of `now`, in Unix milliseconds.
+    package func stepsAhead(of now: UInt64) -> Int64 {
+        guard clock > 0 else { return 0 }
+        return TrafficHistory.steps(from: now, to: clock)
+    }
+
+    /// The requested content, or nil if this release does not know the code.
+    package var content: Content? { Content(rawValue: code) }
+
+    package mutating func pack(_ packer: inout Packer) {
+        packer.number(&code)
+        packer.string(&pool)
+        packer.string(&backend)
+        packer.number(&after)
+        packer.number(&clock)
+    }
+}

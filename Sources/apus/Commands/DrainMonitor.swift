@@ -1,0 +1,63 @@
+import Control
+import Statistics
+
+/// Decides when a drained backend is idle on every node.
+///
+/// Both the drain and the in-flight counts take time to propagate, so the count must stay at zero for several times
+/// that delay. With sticky cookies, a backend keeps its clients until the pool's deadline.
+struct DrainMonitor {
+    enum Outcome: Equatable {
+        /// Requests are in flight, or were a moment ago.
+        case waiting(inFlight: Int)
+        /// Nothing is in flight anywhere, and nothing will be.
+        case idle
+        /// The backend appears idle, but some members are unreachable.
+        ///
+        /// Carries the explanation.
+        case unreachable(String)
+        /// The backend is gone or no longer draining.
+        ///
+        /// Carries the explanation.
+        case ended(String)
+    }
+
+    /// How long the count must stay at zero.
+    static let settleTime = Duration.seconds(1)
+    /// The settle time after a member rejoins, since it has yet to learn of the drain.
+    static let rejoinSettleTime = Duration.seconds(3)
+    /// The interval for polling the node.
+    static let pollMicroseconds: UInt32 = 200_000
+
+    private var idleSince: Duration?
+    private var requiredIdleTime = Self.settleTime
+    private var missing: [String] = []
+
+    /// Processes one poll result.
+    ///
+    /// `backend` is nil if the pool no longer has it.
+    mutating func observe(_ backend: BackendReport?, unreachable: UnreachableMembers = .empty, now: Duration) -> Outcome
+    {
+        guard let backend else { return .ended("is gone from the configuration") }
+        guard backend.state == .draining else { return .ended("is not draining any more") }
+        if trackUnreachable(unreachable) { idleSince = nil }
+        // Clients with sticky sessions may return at any time.
+        let isIdle = backend.inFlight.cluster == 0 && backend.inFlight.local == 0 && !backend.keepsSessions
+        guard isIdle, unreachable.suspected.isEmpty else {
+            idleSince = nil
+            return .waiting(inFlight: max(backend.inFlight.cluster, backend.inFlight.local))
+        }
+        let since = idleSince ?? now
+        idleSince = since
+        guard now - since >= requiredIdleTime else { return .waiting(inFlight: 0) }
+        return unreachable.failure.map(Outcome.unreachable) ?? .idle
+    }
+
+    /// Records the unreachable members, and returns whether any has rejoined since the last poll.
+    private mutating func trackUnreachable(_ unreachable: UnreachableMembers) -> Bool {
+        let before = missing
+        missing = (unreachable.recent + unreachable.presumedGone).map { $0.name ?? "" }
+        guard before.contains(where: { !missing.contains($0) }) else { return false }
+        requiredIdleTime = Self.rejoinSettleTime
+        return true
+    }
+}

@@ -1,0 +1,147 @@
+import Control
+import Terminal
+
+/// The members that an override cannot currently reach, according to the queried node.
+struct UnreachableMembers: Equatable {
+    /// One unreachable member, or all seeds collectively.
+    struct Member: Equatable {
+        /// The member's name, or nil for all the seeds that the node cannot find.
+        var name: String?
+        /// How long the member has been unreachable, if known.
+        var seconds: Double?
+    }
+
+    /// Seconds after which an unreachable member is presumed gone.
+    ///
+    /// Dead members are remembered for a day, and scripts must not fail for that long.
+    static let presumedGoneSeconds = 600.0
+    /// The largest cluster in which every member sends its load to every other several times a second.
+    private static let fullMeshSizeMax = 64
+    /// Seconds to wait for a member that has sent nothing since the override.
+    ///
+    /// By then an unreachable one has been detected.
+    private static let silenceTimeout = 10.0
+    /// The maximum number of members named in one message.
+    private static let namesMax = 5
+
+    /// Recently lost members, which may still be serving with stale state.
+    private(set) var recent: [Member] = []
+    /// Long-lost members, which have most likely stopped serving.
+    private(set) var presumedGone: [Member] = []
+    /// Members that may be unreachable, which will be known within seconds.
+    private(set) var suspected: [String] = []
+    /// The reason the queried node is itself isolated, if it is.
+    private(set) var isolation: String?
+
+    /// No member is unreachable.
+    static let empty = UnreachableMembers()
+
+    private init() {}
+
+    /// Determines which members an override does not reach.
+    ///
+    /// - Parameters:
+    ///   - members: The queried node's member list.
+    ///   - status: The queried node's status.
+    ///   - seconds: The time since the override, to detect members that have been silent since. Nil skips that check.
+    init(_ members: [MemberReport], _ status: StatusReport, since seconds: Double? = nil) {
+        guard let cluster = status.cluster else { return }
+        guard members.contains(where: \.isLocal) else {
+            isolation =
+                "\(status.name) is not a cluster member now: it is starting or has a name conflict (see its log)"
+            return
+        }
+        for member in members {
+            switch member.state {
+            case .dead:
+                // The last report predates the dead verdict, so use the longer time.
+                let one = Member(
+                    name: member.name,
+                    seconds: [member.goneSeconds, member.ageSeconds].compactMap { $0 }.max()
+                )
+                // The time is unknown if the queried node started after the member died, or runs an older release.
+                if let seconds = one.seconds, seconds < Self.presumedGoneSeconds {
+                    recent.append(one)
+                } else {
+                    presumedGone.append(one)
+                }
+            case .suspect: suspected.append(member.name)
+            case .alive: if Self.isSilent(member, of: members.count, since: seconds) { suspected.append(member.name) }
+            case .left: break
+            }
+        }
+        // If all other members have left, there is no one to notify.
+        guard cluster.cutOff == true, members.count == 1 else { return }
+        // The node has reached no other member since it started.
+        let others = Member(name: nil, seconds: status.uptimeSeconds)
+        if status.uptimeSeconds < Self.presumedGoneSeconds {
+            recent.append(others)
+        } else {
+            presumedGone.append(others)
+        }
+    }
+
+    /// Whether a member still considered alive may have just been cut off.
+    private static func isSilent(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
+        guard let seconds, seconds < silenceTimeout, count <= fullMeshSizeMax, !member.isLocal, !member.tcpOnly else {
+            return false
+        }
+        return member.ageSeconds.map { $0 > seconds } ?? true
+    }
+
+    /// The warnings to print when the command does not wait.
+    var warnings: [String] {
+        if let isolation { return ["\(isolation); no other node was notified"] }
+        var lines: [String] = []
+        if !recent.isEmpty { lines.append("not notified: \(Self.text(recent)). \(Self.remedy(recent))") }
+        if !suspected.isEmpty {
+            let names = suspected.prefix(Self.namesMax).joined(separator: ", ")
+            lines.append("possibly not notified: \(names). No recent response; check apus members")
+        }
+        return lines + presumedGoneWarnings
+    }
+
+    /// The warning about members that are presumed gone.
+    var presumedGoneWarnings: [String] {
+        presumedGone.isEmpty
+            ? [] : ["not notified, presumed gone: \(Self.text(presumedGone)). \(Self.remedy(presumedGone))"]
+    }
+
+    /// The reason a drain cannot be confirmed cluster-wide, if any.
+    var failure: String? {
+        if let isolation { return "\(isolation); no other node could be reached" }
+        guard !recent.isEmpty else { return nil }
+        return "could not reach \(Self.text(recent)), which may still be sending requests. \(Self.remedy(recent))"
+    }
+
+    private static func text(_ members: [Member]) -> String {
+        let shown = members.prefix(namesMax).map { member in
+            let time = member.seconds.map { ", unreachable for \(ReportFormatter.uptime(seconds: $0))" } ?? ""
+            return (member.name ?? "the other members in cluster.join") + time
+        }
+        let more = members.count > namesMax ? ["and \(members.count - namesMax) more"] : []
+        return (shown + more).joined(separator: "; ")
+    }
+
+    private static func remedy(_ members: [Member]) -> String {
+        guard let name = members.first?.name else { return "They will sync once one of them responds" }
+        return members.count == 1
+            ? "It will sync when it returns; if it is gone for good: apus members forget \(name)"
+            : "They will sync when they return; for each that is gone for good: apus members forget NAME"
+    }
+}
+
+extension AdminOption {
+    /// Queries the node for the members that an override made `time` ago has not reached.
+    func unreachableMembers(since time: Duration) throws -> UnreachableMembers {
+        try withClient { UnreachableMembers(try $0.members(), try $0.status(), since: time / .seconds(1)) }
+    }
+
+    /// Warns on stderr about members that the latest override has not reached, without failing the command.
+    func warnOfUnreachableMembers() {
+        guard let client = try? client(), let members = try? client.members(), let status = try? client.status() else {
+            return
+        }
+        for line in UnreachableMembers(members, status).warnings { Console.printError("apus: \(line)") }
+    }
+}

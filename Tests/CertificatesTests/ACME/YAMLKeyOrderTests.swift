@@ -1,0 +1,290 @@
+import Cryptography
+import Testing
+
+@testable import Certificates
+
+@Suite struct YAMLKeyOrderTests {
+    private let key: SigningKey
+    private var authority: MockACMEServer
+
+    init() throws {
+        key = try #require(SigningKey.generate())
+        authority = MockACMEServer(key: key)
+    }
+
+    /// Runs a state machine against the mock server and returns its final step and its delays.
+    ///
+    /// `hidden` lists the challenge types whose validation fails.
+    private mutating func run(_ machine: inout ACMEOrderMachine, hiding hidden: [ACMEOrderMachine.ChallengeType] = [])
+        -> (
+            ACMEOrderMachine.Step, [Duration]
+        )
+    {
+        var waits: [Duration] = []
+        var step = machine.resume()
+        for _ in 0..<200 {
+            switch step {
+            case .send(let request): step = machine.received(authority.respond(request))
+            case .wait(let time):
+                waits.append(time)
+                step = machine.resume()
+            case .provision(let proofs):
+                authority.challengeResponses += proofs.filter { !hidden.contains($0.challenge) }
+                step = machine.resume()
+            case .registered, .issued, .failed: return (step, waits)
+            }
+        }
+        return (.failed(.init(text: "no end")), waits)
+    }
+
+    private func machine(
+        order: String? = nil,
+        replaces: String? = nil,
+        account: String? = nil,
+        knownEmail: String? = "ops@a.test"
+    ) -> ACMEOrderMachine {
+        ACMEOrderMachine(
+            directory: MockACMEServer.directory,
+            account: ACMEAccountKey(key: key, url: account),
+            email: "ops@a.test",
+            registeredEmail: account == nil ? nil : knownEmail,
+            goal: .init(names: ["a.test"], request: [1, 2, 3], order: order, replaces: replaces, challenge: .http)
+        )
+    }
+
+    @Test mutating func an_order_registers_an_account_and_gets_a_certificate() {
+        var machine = machine()
+        let (end, _) = run(&machine)
+        #expect(end == .issued(MockACMEServer.certificate(0)))
+        #expect(machine.account.url == "https://ca.test/account/7")
+        #expect(machine.order == "https://ca.test/order/0")
+        #expect(authority.orders.count == 1)
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func an_account_alone_places_no_order() {
+        var machine = ACMEOrderMachine(
+            directory: MockACMEServer.directory,
+            account: ACMEAccountKey(key: key),
+            goal: nil
+        )
+        #expect(run(&machine).0 == .registered)
+        #expect(authority.hasAccount)
+        #expect(authority.orders.isEmpty)
+    }
+
+    @Test mutating func an_earlier_order_is_resumed() {
+        var first = machine()
+        var step = first.resume()
+        while first.order == nil, case .send(let request) = step { step = first.received(authority.respond(request)) }
+        var second = machine(order: first.order, account: first.account.url)
+        #expect(run(&second).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(authority.orders.count == 1)
+        // Resume once more after the order is complete.
+        var third = machine(order: first.order, account: first.account.url)
+        #expect(run(&third).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(authority.orders.count == 1)
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func a_missing_or_failed_earlier_order_is_replaced() {
+        var gone = machine(order: "https://ca.test/order/9", account: "https://ca.test/account/7")
+        #expect(run(&gone).0 == .issued(MockACMEServer.certificate(0)))
+        authority.orders[0].isValidated = false
+        authority.challengeResponses = []
+        var failed = machine(order: "https://ca.test/order/0", account: "https://ca.test/account/7")
+        #expect(run(&failed).0 == .issued(MockACMEServer.certificate(1)))
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func bad_nonces_are_retried() {
+        for _ in 0..<10 { authority.oneShotResponses.append(("new-order", authority.rejection("badNonce"))) }
+        var machine = machine()
+        let (end, waits) = run(&machine)
+        #expect(end == .issued(MockACMEServer.certificate(0)))
+        #expect(waits.count == 2)
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func transient_server_errors_are_retried() {
+        authority.oneShotResponses = [
+            ("dir", .init(status: 502, body: Array("<html>".utf8))),
+            ("new-order", .init(status: 200, body: Array("{".utf8))),
+            ("finalize", .init(status: 500)),
+            ("certificate", authority.rejection("rateLimited", status: 429, retryAfter: .seconds(3))),
+        ]
+        var machine = machine()
+        let (end, waits) = run(&machine)
+        #expect(end == .issued(MockACMEServer.certificate(0)))
+        #expect(waits.contains(.seconds(3)))
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func an_unresponsive_server_ends_the_attempt_but_keeps_the_order() {
+        var machine = machine()
+        var step = machine.resume()
+        while machine.order == nil, case .send(let request) = step {
+            step = machine.received(authority.respond(request))
+        }
+        var waits = 0
+        loop: while true {
+            switch step {
+            case .wait:
+                waits += 1
+                step = machine.resume()
+            case .send: step = machine.requestFailed("connect timeout")
+            default: break loop
+            }
+        }
+        #expect(step == .failed(.init(text: "connect timeout", isTemporary: true)))
+        #expect(waits == 3)
+        #expect(machine.order == "https://ca.test/order/0")
+    }
+
+    @Test mutating func a_long_rate_limit_is_reported_without_waiting() {
+        let limit = authority.rejection("rateLimited", status: 429, retryAfter: .seconds(7_200))
+        authority.oneShotResponses = [("new-order", limit)]
+        var machine = machine()
+        let failure = ACMEOrderMachine.Failure(
+            text: "rateLimited: so it is",
+            isTemporary: true,
+            retryAfter: .seconds(7_200)
+        )
+        #expect(run(&machine).0 == .failed(failure))
+    }
+
+    @Test mutating func a_challenge_error_is_reported() {
+        var machine = machine()
+        #expect(run(&machine, hiding: [.http]).0 == .failed(.init(text: "unauthorized: not found there")))
+        #expect(machine.order == nil)
+    }
+
+    @Test mutating func a_failed_challenge_falls_back_to_the_other_type() {
+        var machine = machine()
+        machine.goal?.fallbackChallenge = .tls
+        #expect(run(&machine, hiding: [.http]).0 == .issued(MockACMEServer.certificate(1)))
+        #expect(machine.goal?.challenge == .tls)
+        #expect(authority.challengeResponses.map(\.lookupKey) == ["tls-alpn-01 a.test"])
+        var other = self.machine()
+        other.goal?.fallbackChallenge = .tls
+        let reason = "unauthorized: not found there"
+        #expect(
+            run(&other, hiding: [.http, .tls]).0 == .failed(.init(text: "http-01: \(reason); tls-alpn-01: \(reason)"))
+        )
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func the_challenge_type_that_the_server_offers_is_used() {
+        authority.challenges = ["http-01"]
+        var machine = machine()
+        machine.goal?.challenge = .tls
+        machine.goal?.fallbackChallenge = .http
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(machine.goal?.challenge == .http && authority.orders.count == 1)
+        var other = self.machine()
+        other.goal?.challenge = .tls
+        #expect(run(&other).0 == .failed(.init(text: "ACME server offers no tls-alpn-01 for a.test")))
+    }
+
+    @Test mutating func a_profile_is_requested_if_the_server_offers_it() {
+        var machine = machine()
+        machine.goal?.profile = "short"
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(authority.orders.map(\.profile) == ["short"])
+        var other = self.machine()
+        other.goal?.profile = "long"
+        #expect(run(&other).0 == .failed(.init(text: "ACME server has no profile long; available: short")))
+    }
+
+    @Test(arguments: ["certificate pending", "another"]) mutating func a_chain_is_chosen(end: String) throws {
+        let other = try #require(
+            SelfSignedCertificate.pem(names: [.host("a.test")], key: key, validity: 1_800_000_000...1_900_000_000)
+        )
+        var usual = ACMEOrderMachine.Response(status: 200, body: MockACMEServer.certificate(0))
+        usual.alternates = ["https://ca.test/gone", "https://ca.test/other", "https://ca.test/third"]
+        authority.fixedResponses = [("certificate/0", usual), ("other", .init(status: 200, body: other))]
+        var machine = machine()
+        machine.goal?.chain = end
+        #expect(run(&machine).0 == .issued(end == "another" ? MockACMEServer.certificate(0) : other))
+    }
+
+    @Test func alternate_chains_are_read_from_link_headers() {
+        let field = #"<https://ca.test/dir>;rel="index", <https://ca.test/c/1>; rel="alternate""#
+        #expect(ACMEClient.alternates(field) == ["https://ca.test/c/1"])
+        #expect(ACMEClient.alternates("<https://ca.test/c/2>;rel=alternate") == ["https://ca.test/c/2"])
+        #expect(ACMEClient.alternates("nothing") == [])
+    }
+
+    @Test mutating func a_deleted_account_is_registered_again() {
+        authority.oneShotResponses = [("new-order", authority.rejection("accountDoesNotExist", status: 400))]
+        var machine = machine(account: "https://ca.test/account/1")
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(machine.account.url == "https://ca.test/account/7")
+    }
+
+    @Test mutating func a_new_email_address_is_sent_once() {
+        authority.hasAccount = true
+        var machine = machine(account: "https://ca.test/account/7", knownEmail: "old@a.test")
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(machine.registeredEmail == "ops@a.test")
+        #expect(authority.contacts == [["mailto:ops@a.test"]])
+        // An account that is found by its key keeps the address that it has.
+        var found = self.machine()
+        #expect(run(&found).0 == .issued(MockACMEServer.certificate(1)))
+        #expect(authority.contacts.count == 2)
+        #expect(authority.violations == [])
+    }
+
+    @Test mutating func a_rejected_email_address_does_not_block_the_order() {
+        authority.fixedResponses = [("account/7", authority.rejection("invalidContact"))]
+        var machine = machine(account: "https://ca.test/account/7", knownEmail: nil)
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(machine.emailProblem == "invalidContact: so it is" && machine.registeredEmail == nil)
+    }
+
+    @Test mutating func replaces_is_sent_and_dropped_if_rejected() {
+        var machine = machine(replaces: "abc.def")
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(authority.orders[0].replaces == "abc.def")
+        authority.oneShotResponses = [("new-order", authority.rejection("alreadyReplaced", status: 409))]
+        var other = self.machine(replaces: "abc.def")
+        #expect(run(&other).0 == .issued(MockACMEServer.certificate(1)))
+        #expect(authority.orders[1].replaces == nil)
+    }
+
+    @Test func a_thumbprint_is_that_of_RFC_7638() throws {
+        // The key of RFC 6979, A.2.5, hashed by another program.
+        let pem = """
+            -----BEGIN PRIVATE KEY-----
+            MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgya+p2EW6dRZrXCFX
+            Z7HWk05Qw9s26JsSe4piKxIPZyGhRANCAARg/tS6JVqdMclh63TGNW1owEm4kjth
+            +mzmaWIuYPKftnkD/hAIuLyZpBrp6VYovGTy8bIMLX6fUXejwpTURiKZ
+            -----END PRIVATE KEY-----
+            """
+        let key = try #require(SigningKey(pem: Array(pem.utf8)))
+        #expect(ACMEAccountKey(key: key).thumbprint == "DOvxvJiAdIqVWIkFt5hDtCunXLF0BV4-JGv4f-ALSm0")
+    }
+}
+
+@Suite struct TimestampTests {
+    @Test func rfc_3339_and_http_dates_are_parsed() {
+        #expect(Timestamp.rfc3339("2026-12-22T19:43:03Z") == 1_797_968_583)
+        #expect(Timestamp.rfc3339("2026-12-22T21:43:03.25+02:00") == 1_797_968_583)
+        #expect(Timestamp.http("Tue, 22 Dec 2026 19:43:03 GMT") == 1_797_968_583)
+    }
+
+    @Test(arguments: [
+        "", "2026-12-22", "2026-13-22T19:43:03Z", "2026-12-22T25:43:03Z", "2026-12-22T19:43:03", "20261222T194303Z",
+    ])
+    func invalid_dates_are_rejected(text: String) {
+        #expect(Timestamp.rfc3339(text) == nil)
+        #expect(Timestamp.http(text) == nil)
+    }
+
+    @Test func a_renewal_window_is_parsed() {
+        let text = #"{"suggestedWindow":{"start":"2026-12-22T19:43:03Z","end":"2026-12-22T19:44:03Z"}}"#
+        #expect(RenewalWindow(Array(text.utf8))?.window == 1_797_968_583...1_797_968_643)
+        #expect(RenewalWindow(Array(text.replacing("44", with: "00").utf8)) == nil)
+        #expect(RenewalWindow([]) == nil)
+    }
+}

@@ -1,0 +1,46 @@
+import Testing
+
+@testable import ApusConfiguration
+
+@Suite("Response rules and query rewrites")
+struct ResponseRuleParsingTests {
+    @Test("all keys are read")
+    func keys() throws {
+        let rule = """
+            {match: {status: [404, 5xx], headers: {Content-Type: {prefix: text/}}}, expires: 1d, status: 503, \
+            headers: {set: {x-a: b}, remove: Server}, replace: {Location: {regex: "a(.*)", with: "b${1}"}}}
+            """
+        let route = "- {response_rules: \(rule), rewrite: {query: {set: {a: b}, remove: c}}, pool: api}"
+        let read = try load(Sample.routes(route)).listeners[0].routes[0]
+        var expected = ResponseSettings.ResponseRule()
+        expected.statuses = [404...404, 500...599]
+        expected.headerConditions = [Route.NamedValue(name: "content-type", value: .prefix("text/"))]
+        expected.headers = Route.HeaderChanges(set: [Route.HeaderLine(name: "x-a", value: "b")], remove: ["server"])
+        expected.replacements = [
+            ResponseSettings.ResponseRule.Replacement(name: "location", regex: "a(.*)", text: "b${1}")
+        ]
+        expected.expiry = .after(.seconds(86_400))
+        expected.status = 503
+        #expect(read.responseSettings.rules == [expected])
+        let query = Route.QueryChange.parameters(set: [Route.Parameter(name: "a", value: "b")], removed: ["c"])
+        #expect(read.rewrite.query == query)
+    }
+
+    @Test(
+        "errors include a remedy",
+        arguments: [
+            ("rewrite: {query: \"?a=b\"}", "leave the ? out"),
+            ("rewrite: {query: {}}", "changes nothing; give it set or remove"),
+            ("rewrite: {path: \"/a?b\"}", "use the query key for parameters"),
+            ("response_rules: {expires: soon}", "must be a duration"),
+            ("response_rules: {match: {status: 99}, status: 404}", "a status 200 to 599, or 2xx to 5xx"),
+            ("response_rules: {status: 204}", "has no body"),
+            ("response_rules: {match: {status: 404}}", "changes nothing; give it headers"),
+            ("response_rules: {replace: {location: a}}", "must be a mapping"),
+        ]
+    )
+    func reportsErrors(keys: String, expected: String) {
+        let errors = failures(of: Sample.routes("- {\(keys), pool: api}"))
+        #expect(errors.count == 1 && errors[0].contains(expected), "\(errors)")
+    }
+}

@@ -1,0 +1,90 @@
+import Testing
+
+@testable import Gossip
+
+@Suite("Backend uptime encoding")
+struct HealthReportCodingTests {
+    private func healthReport(_ key: UInt64, upFor: UInt32?) -> HealthReport {
+        HealthReport(key: .init(rawValue: key), isUp: true, streak: 2, ageMilliseconds: 40, upForMilliseconds: upFor)
+    }
+
+    private func body(_ healthReports: [HealthReport]) throws -> [UInt8] {
+        var writer = PayloadWriter(limit: 1_200)
+        writer.load(LoadMessage(sequence: 3, healthReports: healthReports))
+        var reader = try #require(PayloadReader(writer.bytes))
+        _ = reader.next()
+        return reader.body
+    }
+
+    private func read(_ body: [UInt8]) throws -> LoadMessage? {
+        var writer = PayloadWriter(limit: 1_200)
+        let mark = writer.begin(.load)
+        writer.raw(body[...])
+        writer.end(mark)
+        var reader = try #require(PayloadReader(writer.bytes))
+        _ = reader.next()
+        return reader.load()
+    }
+
+    @Test(
+        "uptimes round-trip",
+        arguments: [[nil], [0], [nil, 5, nil], [UInt32.max, 1, 127, 128], []] as [[UInt32?]]
+    )
+    func roundTrip(times: [UInt32?]) throws {
+        let healthReports = times.enumerated().map { self.healthReport(UInt64($0.offset), upFor: $0.element) }
+        let part = try self.read(self.body(healthReports))
+        #expect(part?.healthReports == healthReports)
+        // In a transfer as well.
+        let owner = MemberIdentity(name: "one", epoch: 7)
+        var writer = PayloadWriter(limit: 1_200)
+        _ = writer.healthReports(healthReports, of: owner)
+        var reader = try #require(PayloadReader(writer.bytes))
+        _ = reader.next()
+        let (identity, read) = (reader.identity(), reader.healthReports())
+        #expect(identity == owner && read == healthReports)
+    }
+
+    @Test("the uptime field is compatible with older releases")
+    func compatible() throws {
+        let withUptime = try self.body([self.healthReport(1, upFor: 500), self.healthReport(2, upFor: nil)])
+        let withoutUptime = try self.body([self.healthReport(1, upFor: nil), self.healthReport(2, upFor: nil)])
+        // The new field follows all older ones, so an older reader sees the same bytes.
+        #expect(withUptime.starts(with: withoutUptime) && withUptime.count > withoutUptime.count)
+        #expect(try self.read(withoutUptime)?.healthReports.map(\.upForMilliseconds) == [nil, nil])
+    }
+
+    @Test("a truncated or out-of-range uptime invalidates the message without trapping")
+    func malformed() throws {
+        let withUptime = try self.body([self.healthReport(1, upFor: 500), self.healthReport(2, upFor: 700)])
+        #expect(try self.read(Array(withUptime.dropLast())) == nil)
+        let withoutUptime = try self.body([self.healthReport(1, upFor: nil)])
+        #expect(
+            try self.read(withoutUptime + [0x80, 0x80, 0x80, 0x80, 0x10])?.healthReports[0].upForMilliseconds
+                == UInt32.max
+        )
+        #expect(try self.read(withoutUptime + [0x81, 0x80, 0x80, 0x80, 0x10]) == nil)
+    }
+
+    @Test("uptimes advance in repeated and forwarded reports")
+    func ages() {
+        var own = LocalLoad()
+        own.update([self.healthReport(1, upFor: 500), self.healthReport(2, upFor: .max)], now: .seconds(10), max: 10)
+        #expect(own.healthReports(now: .seconds(12)).map(\.upForMilliseconds) == [2_500, UInt32.max])
+        var table = HealthReportTable()
+        let withUptime = [self.healthReport(1, upFor: 500), self.healthReport(2, upFor: nil)]
+        _ = table.receive(withUptime, now: .seconds(1), max: 10, after: nil)
+        let fresh = table.fresh(now: .seconds(4), within: .seconds(5))
+        #expect(fresh.map(\.upForMilliseconds) == [3_500, nil])
+    }
+
+    @Test("packets stay within the size limit for any uptime")
+    func limit() throws {
+        var own = LocalLoad()
+        own.update((0..<500 as Range<UInt64>).map { self.healthReport($0, upFor: .max) }, now: .zero, max: 1_000)
+        for part in own.tick(now: .seconds(1), refreshPeriod: .zero, limit: 1_100, wantsRelay: false) {
+            var writer = PayloadWriter(limit: 1_100)
+            let isIn = writer.load(part)
+            #expect(isIn && !part.healthReports.isEmpty)
+        }
+    }
+}

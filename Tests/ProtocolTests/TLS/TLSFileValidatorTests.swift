@@ -1,0 +1,203 @@
+import ApusConfiguration
+import Glibc
+import Node
+import Testing
+
+@testable import Certificates
+@testable import Harness
+
+/// The diagnostics of `apus check` for certificates and keys.
+@Suite("Checks of TLS files")
+struct TLSFileValidatorTests {
+    /// Runs with a good certificate.
+    private func issued(_ body: (OpenSSLTestCA, OpenSSLTestCA.Issued) throws -> Void) throws {
+        let authority = try OpenSSLTestCA()
+        defer { authority.remove() }
+        try body(authority, try authority.issue("a", "DNS:a.example"))
+    }
+
+    private func problems(_ file: ConfiguredFile, strict: Bool = true, days: Int = 0) -> [FileProblem] {
+        TLSFileValidator.problems(of: file, now: Int(time(nil)) + days * 86_400, isStrict: strict)
+    }
+
+    @Test("valid files have no problems")
+    func good() throws {
+        try issued { authority, issued in
+            #expect(problems(.certificate(issued.certificate)) == [])
+            #expect(problems(.key(issued.key, certificate: issued.certificate)) == [])
+            #expect(problems(.caFile(authority.certificate)) == [])
+        }
+    }
+
+    @Test("an expired or premature certificate is an error in a check and a warning at startup")
+    func times() throws {
+        try issued { authority, issued in
+            for (days, words) in [(6, "expired on "), (-1, "is not valid before ")] {
+                let found = problems(.certificate(issued.certificate), days: days)
+                #expect(found.count == 1 && found.first?.isWarning == false)
+                #expect(found.first?.message.hasPrefix("\(issued.certificate): \(words)20") == true, "\(found)")
+                #expect(problems(.certificate(issued.certificate), strict: false, days: days).first?.isWarning == true)
+            }
+            #expect(problems(.caFile(authority.certificate), days: 11).first?.isWarning == true)
+        }
+    }
+
+    @Test("all certificates in a file and their order are checked")
+    func chains() throws {
+        let other = try OpenSSLTestCA("Another")
+        defer { other.remove() }
+        try issued { authority, issued in
+            let leaf = try authority.directory.text(of: "a.pem")
+            let (mine, theirs) = (
+                try authority.directory.text(of: "ca.pem"), try other.directory.text(of: "ca.pem")
+            )
+            func problemsOf(_ text: String, days: Int = 0) throws -> [FileProblem] {
+                problems(.certificate(try authority.directory.write("chain", text)), days: days)
+            }
+            let path = "\(authority.directory.path)/chain"
+            #expect(try problemsOf(leaf + mine) == [])
+            let late = try problemsOf(leaf + mine, days: 11)
+            #expect(late.count == 2 && late.allSatisfy { !$0.isWarning })
+            let second = "\(path): certificate 2 of 2 (Test Authority): expired on 20"
+            #expect(late.last?.message.hasPrefix(second) == true, "\(late)")
+            let turned = try problemsOf(mine + leaf)
+            #expect(turned.count == 1 && turned.first?.isWarning == false)
+            let order = "\(path): wrong chain order: certificate 2 (a) must be the first"
+            #expect(turned.first?.message.hasPrefix(order) == true, "\(turned)")
+            let stranger = try problemsOf(leaf + theirs)
+            #expect(stranger.count == 1 && stranger.first?.isWarning == true)
+            #expect(stranger.first?.message.contains("2 (Another) did not issue the one before it") == true)
+            let bundle = try authority.directory.write("bundle", mine + theirs)
+            #expect(problems(.caFile(bundle)) == [])
+            let old = problems(.caFile(bundle), days: 11)
+            #expect(old.count == 2 && old.allSatisfy { $0.isWarning })
+        }
+    }
+
+    @Test("an unreadable or invalid file is reported with a remedy")
+    func unusable() throws {
+        try issued { authority, issued in
+            let none = "\(authority.directory.path)/none"
+            for file in [
+                ConfiguredFile.certificate(none), .key(none, certificate: issued.certificate), .caFile(none),
+            ] {
+                #expect(
+                    problems(file)
+                        == [FileProblem("\(none): cannot be read: No such file or directory; check the path")]
+                )
+            }
+            #expect(problems(.certificate(issued.key)).first?.message.contains("contains no PEM certificate") == true)
+            let mixedUp = problems(.key(issued.certificate, certificate: issued.certificate))
+            #expect(mixedUp.first?.message.contains("contains no readable PEM private key") == true)
+            let directory = problems(.certificate(authority.directory.path))
+            #expect(directory.first?.message.hasSuffix("is not a regular file; check the path") == true)
+            let pipe = "\(authority.directory.path)/pipe"
+            try #require(mkfifo(pipe, 0o600) == 0)
+            for path in [pipe, "/dev/zero"] {
+                for file in [ConfiguredFile.certificate(path), .key(path, certificate: path), .caFile(path)] {
+                    #expect(problems(file) == [FileProblem("\(path): is not a regular file; check the path")])
+                }
+            }
+            let sealed = "\(authority.directory.path)/sealed.key"
+            _ = try ExternalProgram(
+                "openssl",
+                "ec",
+                "-in",
+                issued.key,
+                "-out",
+                sealed,
+                "-aes256",
+                "-passout",
+                "pass:secret"
+            ).waitForExit()
+            let locked = problems(.key(sealed, certificate: issued.certificate))
+            #expect(locked.first?.message.hasSuffix("use one without a passphrase") == true)
+            let large = try authority.directory.write("large", String(repeating: "x", count: 2 << 20))
+            #expect(problems(.certificate(large)).first?.message.hasSuffix("use a smaller file") == true)
+        }
+    }
+
+    @Test("a mismatched key is reported")
+    func mismatch() throws {
+        try issued { authority, issued in
+            let other = try authority.issue("b", "DNS:b.example")
+            let found = problems(.key(other.key, certificate: issued.certificate))
+            let text = "does not match the certificate in \(issued.certificate); use that certificate's private key"
+            #expect(found == [FileProblem("\(other.key): \(text)")])
+        }
+    }
+
+    @Test("a world-readable key causes a warning")
+    func openKey() throws {
+        try issued { _, issued in
+            chmod(issued.key, 0o644)
+            let found = problems(.key(issued.key, certificate: issued.certificate))
+            #expect(found.count == 1 && found.first?.isWarning == true)
+            #expect(found.first?.message.contains("chmod o-r") == true)
+            chmod(issued.key, 0o640)
+            #expect(problems(.key(issued.key, certificate: issued.certificate)) == [])
+        }
+    }
+
+    @Test("errors are reported at their location in the configuration")
+    func places() throws {
+        try issued { authority, issued in
+            let other = try authority.issue("b", "DNS:b.example")
+            let yaml = """
+                listeners:
+                  web:
+                    address: "127.0.0.1:0"
+                    pool: main
+                    tls:
+                      certificates:
+                        - certificate: \(issued.certificate)
+                          key: \(other.key)
+                pools:
+                  main: {backends: ["127.0.0.1:80"], tls: {ca: /nonexistent}}
+                """
+            do throws(ConfigurationErrors) {
+                _ = try Configuration.load(
+                    yaml: yaml,
+                    file: "a.yaml",
+                    checkRegex: Node.validateRegularExpression,
+                    checkFile: { Node.validateFile($0, isStrict: true) }
+                )
+                Issue.record("nothing is told")
+            } catch {
+                let told = error.errors.map(\.description)
+                guard told.count == 2 else {
+                    Issue.record("not two faults: \(told)")
+                    return
+                }
+                #expect(
+                    told[0].hasPrefix("a.yaml:8:16: error: listeners.web.tls.certificates[0].key: \(other.key): is not")
+                )
+                #expect(told[1].hasPrefix("a.yaml:10:48: error: pools.main.tls.ca: /nonexistent: cannot be read"))
+            }
+        }
+    }
+
+    @Test("the content and mode of shared key files are checked")
+    func sharedKeys() throws {
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        func told(_ path: String) -> [FileProblem] { Node.validateFile(.sharedKeys(path), isStrict: true) }
+        let file = try directory.write("keys", "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n")
+        #expect(chmod(file, 0o640) == 0)
+        #expect(told(file).isEmpty)
+        #expect(chmod(file, 0o644) == 0)
+        #expect(
+            told(file) == [FileProblem("\(file): the key file is world-readable; run chmod o-r on it", isWarning: true)]
+        )
+        _ = try directory.write("keys", "no key\n")
+        let faults = told(file)
+        #expect(faults.map(\.isWarning) == [false] && faults[0].message.hasPrefix("\(file):1: invalid base64"))
+        #expect(told("/nonexistent")[0].message.contains("No such file"))
+        let remedy = "; use a file generated by `apus keygen`"
+        #expect(told(directory.path) == [FileProblem("\(directory.path): cannot be read: it is a directory\(remedy)")])
+        let pipe = "\(directory.path)/pipe"
+        try #require(mkfifo(pipe, 0o600) == 0)
+        let silence = "it is a pipe, and nobody writes to it"
+        #expect(told(pipe) == [FileProblem("\(pipe): cannot be read: \(silence)\(remedy)")])
+    }
+}

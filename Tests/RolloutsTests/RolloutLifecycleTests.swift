@@ -1,0 +1,82 @@
+import Statistics
+import Testing
+
+@testable import Rollouts
+
+@Suite struct RolloutLifecycleTests {
+    @Test("a rollout goes to one host, then one per remaining zone, then the rest")
+    func steps() throws {
+        var stage = RolloutSimulation(zones: ["x", "x", "x", "y", "y", "y", "z", "z", "z"])
+        try stage.begin("good")
+        let steps = try #require(stage.current).steps.map(\.hosts)
+        #expect(steps.map(\.count) == [1, 2, 2, 2, 2])
+        #expect(Set((steps[0] + steps[1]).map { stage.nodes[$0]?.status.zone }).count == 3)
+        stage.run { $0.current?.step == 2 }
+        #expect(stage.seconds >= 60 && stage.hosts(thatServed: "good") == steps[0])
+        stage.settle()
+        #expect(stage.current?.state == .done && stage.served == ["good"])
+    }
+
+    @Test("a validation error on one host stops the rollout and names that host")
+    func invalid() throws {
+        var stage = RolloutSimulation()
+        stage.harms["bad"] = .isInvalid(host: "c")
+        try stage.begin("bad")
+        stage.settle()
+        #expect(stage.current?.reasons == ["c: site.yaml:3: error"] && stage.hosts(thatServed: "bad").isEmpty)
+    }
+
+    @Test("a harmful revision reaches only the canary, which rolls back")
+    func harmful() throws {
+        let harms: [(RolloutSimulation.Harm, String)] = [
+            (.fails(0.05), "requests failed"), (.refuses(0.2), "were refused"), (.slows(0.5), "took more than"),
+            (.getsNoRequests, "0 requests received"), (.losesBackend, "backends down"),
+        ]
+        for (harm, words) in harms {
+            var stage = RolloutSimulation()
+            stage.harms["bad"] = harm
+            try stage.begin("good", watch: 0)
+            stage.settle()
+            let begun = stage.seconds
+            try stage.begin("bad")
+            stage.settle()
+            #expect(
+                stage.current?.state == .rejected && stage.current?.reasons.first?.contains(words) == true,
+                "\(harm)"
+            )
+            #expect(stage.hosts(thatServed: "bad").count == 1 && stage.served == ["good"] && stage.seconds - begun < 70)
+        }
+    }
+
+    @Test("a rollout with too few requests is abandoned")
+    func idle() throws {
+        var stage = RolloutSimulation(traffic: .init(rate: 0.2))
+        try stage.begin("unknown")
+        stage.settle()
+        #expect(stage.current?.state == .abandoned && stage.served == [""])
+        #expect(stage.current?.reasons.first?.contains("too few to judge") == true)
+    }
+
+    @Test("a host without a rollout section is skipped, and a concurrent rollout is rejected")
+    func others() throws {
+        var stage = RolloutSimulation()
+        stage.nodes["a"]?.status.isParticipating = false
+        try stage.begin("good", watch: 5)
+        #expect(throws: RolloutStateMachine.Rejection.self) { try stage.begin("other", at: "b") }
+        stage.settle()
+        #expect(stage.hosts(thatServed: "good") == ["b", "c"])
+    }
+
+    @Test("the history keeps ten rollouts plus the served one, and round-trips")
+    func history() throws {
+        var stage = RolloutSimulation()
+        stage.harms["bad"] = .isInvalid(host: "a")
+        for hash in ["good"] + repeatElement("bad", count: 15) {
+            try stage.begin(hash, watch: 0)
+            stage.settle()
+        }
+        let history = try #require(stage.nodes["b"]).machine.history
+        #expect(history.rollouts.map(\.revision.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
+        #expect(Packer.value(RolloutHistory.self, in: Packer.bytes(history)) == history && stage.served == ["good"])
+    }
+}

@@ -1,0 +1,116 @@
+import Base
+import HTTPWire
+import SharedTables
+import Testing
+
+@testable import ApusConfiguration
+@testable import Routing
+
+@Suite struct BanTableTests {
+    /// A node with a rule that bans for a minute after three rejections within ten seconds.
+    private struct Member {
+        let banTable = BanTable(node: "a")
+        let rule: CompiledBanRule
+
+        init() {
+            var rule = BanRule()
+            (rule.offenses, rule.count, rule.window) = ([.refusals], 3, .seconds(10))
+            (rule.duration, rule.maxDuration) = (.seconds(60), .seconds(200))
+            self.rule = CompiledBanRule(
+                rule,
+                owner: "web 0",
+                exempt: AddressSet([IPNetwork(IPAddress(v4: 9), prefix: 32)]),
+                banTable: banTable
+            )
+        }
+
+        func reject(_ client: String, status: Int = 429, isLocal: Bool = true, at seconds: UInt64...) {
+            for second in seconds {
+                let outcome = BanCandidate.Outcome(status: status, isLocalResponse: isLocal, isFailedLogin: false)
+                rule.candidate(at: IPAddress(client))?.record(outcome, now: second * 1_000)
+            }
+        }
+
+        /// The end time, in seconds, of the ban that is active at `second`.
+        func end(of client: String, at second: UInt64) -> UInt64? {
+            IPAddress(client).flatMap { banTable.record(for: $0, now: second * 1_000) }.map { $0.entry.end / 1_000 }
+        }
+    }
+
+    @Test("only matching offenses within the window count, and exempt clients never do")
+    func window() {
+        let node = Member()
+        node.reject("192.0.2.1", at: 100, 106, 111)
+        node.reject("192.0.2.2", at: 100, 106, 109)
+        node.reject("192.0.2.3", isLocal: false, at: 100, 101, 102)
+        node.reject("192.0.2.4", status: 404, at: 100, 101, 102)
+        node.reject("0.0.0.9", at: 100, 101, 102)
+        let ends = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "0.0.0.9"].map { node.end(of: $0, at: 112) }
+        #expect(ends == [nil, 169, nil, nil, nil])
+    }
+
+    @Test("ban duration doubles up to the maximum and resets after a day or an unban")
+    func longerEachTime() throws {
+        let node = Member()
+        var lengths: [UInt64] = []
+        for start: UInt64 in [1_000, 2_000, 3_000, 4_000, 100_000, 101_000, 102_000] {
+            if start == 102_000 {
+                _ = node.banTable.set(
+                    try #require(BanSubject("192.0.2.1")),
+                    until: 101_010_000,
+                    reason: "",
+                    now: 101_010_000
+                )
+            }
+            node.reject("192.0.2.1", at: start, start, start)
+            lengths.append((node.end(of: "192.0.2.1", at: start) ?? start) - start)
+        }
+        #expect(lengths == [60, 120, 200, 200, 60, 120, 60])
+    }
+
+    @Test("offenses add up across nodes, even if the last one is reported by a member")
+    func overAllNodes() {
+        let nodes = (0..<4).map { _ in Member() }
+        for node in nodes.prefix(3) { node.reject("2001:db8::\(Int.random(in: 1...999))", at: 100) }
+        let reports = nodes.map { $0.banTable.takeUnreportedOffenses() }
+        for (index, node) in nodes.enumerated() {
+            for other in reports.indices where other != index { node.banTable.receive(reports[other], now: 100_100) }
+        }
+        #expect(nodes.map { $0.end(of: "2001:db8::ffff", at: 101) } == [160, 160, 160, nil])
+        #expect(nodes[0].end(of: "2001:db8:0:1::1", at: 101) == nil)
+    }
+
+    @Test("a network ban takes precedence over a limit on an address in it")
+    func networks() throws {
+        let banTable = BanTable(node: "a")
+        for (text, limit) in [
+            ("192.0.2.0/24", 0), ("192.0.2.7", 5), ("198.51.100.0/25", 9), ("2001:db8::/32", 0), ("2001:db9::1/128", 0),
+        ] {
+            let subject = try #require(BanSubject(text))
+            #expect(BanSubject(subject.key).text == text)
+            _ = banTable.set(subject, until: 9, limit: limit, reason: "", now: 1)
+        }
+        let asked = ["192.0.2.7", "198.51.100.1", "198.51.100.200", "2001:db8:1::1", "2001:db9::1", "2001:db9::2"]
+        #expect(
+            asked.map { IPAddress($0).flatMap { banTable.record(for: $0, now: 2) }?.entry.number } == [
+                0, 9, nil, 0, 0, nil,
+            ]
+        )
+    }
+
+    @Test("a flood of clients uses bounded memory and does not evict a frequent offender")
+    func flood() {
+        var (counts, one) = (OffenseCounts(), OffenseReport())
+        let rule = Member().rule
+        (one.count, one.window) = (2, 10_000)
+        _ = counts.add(one, by: rule, since: 0, now: 1)
+        one.count = 1
+        for client in 1...UInt64(70_000) {
+            var other = one
+            other.subject.low = client
+            _ = counts.add(other, by: rule, since: 0, now: 2)
+        }
+        #expect(counts.count <= OffenseCounts.limits.clients)
+        #expect(counts.add(one, by: rule, since: 0, now: 3) != nil)
+    }
+}

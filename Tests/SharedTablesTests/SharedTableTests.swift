@@ -1,0 +1,103 @@
+import Base
+import Statistics
+import Testing
+
+@testable import SharedTables
+
+@Suite struct SharedTableTests {
+    private func table(entries: Int = 100_000, seed: UInt64 = 1) -> SharedTable {
+        SharedTable(entries: entries, bytes: 64 << 20, seed: seed)
+    }
+
+    private func key(_ number: Int) -> SharedTableKey { SharedTableKey(high: 0, low: UInt64(number), kind: 1) }
+
+    private func entry(time: UInt64 = 1, end: UInt64 = 100) -> SharedTableEntry {
+        SharedTableEntry(time: time, end: end, expiry: 1_000)
+    }
+
+    private func records(of table: SharedTable) -> [SharedTableKey: SharedTableEntry] {
+        var all: [SharedTableKey: SharedTableEntry] = [:]
+        table.forEachBatch { for record in $0 { all[record.key] = record.entry } }
+        return all
+    }
+
+    /// Copies all new records through their wire encoding and returns the number of pages.
+    @discardableResult
+    private func copy(from source: SharedTable, to target: SharedTable, _ cursor: inout SharedTableCursor) throws -> Int
+    {
+        for count in 1... {
+            let page = try #require(Packer.value(SharedTablePage.self, in: Packer.bytes(source.page(after: cursor))))
+            target.merge(page.records, now: 0)
+            cursor = page.cursor
+            if !page.hasMore { return count }
+        }
+        return 0
+    }
+
+    @Test("an update replaces the previous entry even if its clock is behind")
+    func slowClock() {
+        let (fast, slow) = (table(), table())
+        fast.update(key(1)) { _ in entry(time: 500) }
+        slow.merge(fast.takeUnsent(), now: 0)
+        slow.update(key(1)) { _ in entry(time: 2, end: 2) }
+        fast.merge(slow.takeUnsent(), now: 0)
+        #expect(fast[key(1)]?.end == 2)
+    }
+
+    @Test(
+        "members that miss updates converge by pulling changes in a ring",
+        arguments: 1...20 as ClosedRange<UInt64>
+    )
+    func ring(seed: UInt64) throws {
+        var random = FastGenerator(seed: seed)
+        let tables = (1...4).map { table(seed: $0) }
+        var cursors = tables.map { _ in SharedTableCursor() }
+        for _ in 0..<300 {
+            let own = tables[Int.random(in: 0..<4, using: &random)]
+            let made = entry(time: .random(in: 1...5, using: &random), end: .random(in: 1...99, using: &random))
+            own.update(key(.random(in: 0..<40, using: &random))) { _ in made }
+            let news = own.takeUnsent()
+            for other in tables where Bool.random(using: &random) { other.merge(news, now: 0) }
+        }
+        for step in 0..<16 { try copy(from: tables[(step + 1) % 4], to: tables[step % 4], &cursors[step % 4]) }
+        #expect(tables.allSatisfy { records(of: $0) == records(of: tables[0]) })
+    }
+
+    @Test("a large table is read in pages, and from the start after a restart")
+    func pages() throws {
+        let (source, target) = (table(), table(seed: 2))
+        for number in 0..<30_000 { source.update(key(number)) { _ in entry() } }
+        var cursor = SharedTableCursor()
+        #expect(try copy(from: source, to: target, &cursor) == 3)
+        #expect(records(of: target).count == 30_000 && source.page(after: cursor).records.isEmpty)
+        let restarted = table(seed: 3)
+        restarted.update(key(40_000)) { _ in entry() }
+        #expect(restarted.page(after: cursor).records.count == 1)
+    }
+
+    @Test("a full table evicts the entries that end first, and protected ones last")
+    func full() {
+        let table = table(entries: 640)
+        var precious = entry(end: 1)
+        precious.isEvictedLast = true
+        table.update(key(0)) { _ in precious }
+        for number in 1...5_000 { table.update(key(number)) { _ in entry(end: UInt64(number)) } }
+        #expect((400...640).contains(records(of: table).count))
+        #expect(table[key(0)] != nil && table[key(1)] == nil && table[key(5_000)] != nil)
+        table.sweep(now: 1_000)
+        #expect(records(of: table).isEmpty)
+    }
+
+    @Test("a file round-trips all entries, and corruption is detected")
+    func file() {
+        let source = table()
+        var full = entry()
+        (full.content, full.number, full.isEvictedLast) = ([0, 255], 7, true)
+        for number in 0..<100 { source.update(key(number)) { _ in full } }
+        let (bytes, target) = (source.fileBytes, table(seed: 2))
+        #expect(target.read(file: bytes, now: 0) && records(of: target) == records(of: source))
+        #expect(
+            !table().read(file: bytes.dropLast(), now: 0) && !table().read(file: Array("apus entries 2\n".utf8), now: 0)
+        )
+    }
+}

@@ -1,0 +1,30 @@
+import Health
+
+/// A simulated node's health state for one backend, under this release's rule or the previous one's.
+protocol SimulatedHealthState {
+    /// The number of checker candidates that a node needs per backend.
+    static var candidateCount: Int { get }
+
+    var state: CheckHistory.State { get }
+    var isChecking: Bool { get }
+    var isDownOnlyByPeers: Bool { get }
+    var nextEvent: Duration? { get }
+    func localObservation(now: Duration) -> ClusterHealthState.Observation?
+
+    mutating func assigned(to: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
+    mutating func receiveReport(from: String, _: ClusterHealthState.Observation, now: Duration)
+        -> ClusterHealthState.Change
+    mutating func recordCheck(_: CheckHistory, now: Duration) -> ClusterHealthState.Change
+    mutating func requestsSucceeded(now: Duration)
+    mutating func requestsFailed(now: Duration) -> ClusterHealthState.Change
+    mutating func setPoolDown(_: Bool, now: Duration) -> ClusterHealthState.Change
+    mutating func removeMember(_: String, now: Duration) -> ClusterHealthState.Change
+    mutating func tick(now: Duration) -> ClusterHealthState.Change
+    func report(_ members: inout FaultyMemberDetector)
+}
+
+extension ClusterHealthState: SimulatedHealthState {
+    static var candidateCount: Int { CheckerAssignment.candidateCount }
+
+    func report(_ members: inout FaultyMemberDetector) { members.count(self) }
+}

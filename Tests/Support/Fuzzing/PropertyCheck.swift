@@ -1,0 +1,73 @@
+/// Checks a property against many inputs, each generated from its own seed.
+///
+/// A normal run uses a few hundred fixed seeds and takes well under a second. `APUS_LONG_SECONDS=600` runs each test
+/// that long with fresh seeds, and `APUS_SEED=N` replays one seed. `Integration/test.sh` selects these tests by the
+/// word "fuzz" in the function or suite name.
+///
+/// - Parameters:
+///   - count: The number of seeds in a normal run.
+///   - file: The test's file, for messages.
+///   - function: The test's function, for messages.
+///   - property: Generates and checks one input. Use `try #require` to stop at the first failure.
+/// - Throws: ``FuzzFailure`` with the first failing seed.
+package func checkProperty(
+    _ count: UInt64,
+    file: String = #fileID,
+    function: String = #function,
+    _ property: (inout FuzzInputGenerator) async throws -> Void
+) async throws {
+    let name = "\(file) \(function)"
+    let note = CrashSeedReporter(name)
+    func attempt(_ seed: UInt64) async throws {
+        var generator = FuzzInputGenerator(seed: seed)
+        note.begin(seed)
+        defer { note.end() }
+        do {
+            try await property(&generator)
+        } catch {
+            throw FuzzFailure(name: name, seed: seed, reason: "\(error)".prefix(200))
+        }
+    }
+    if let seed = FuzzSettings.seed { return try await attempt(seed) }
+    guard let time = FuzzSettings.time else {
+        for seed in 0..<count { try await attempt(seed) }
+        return
+    }
+    let clock = ContinuousClock()
+    let start = clock.now
+    // Start far from the seeds of normal runs.
+    var seed = UInt64.random(in: 1 << 32...1 << 62)
+    var (tried, slowest, slowestSeed) = (0, Duration.zero, seed)
+    var (before, lastYield) = (start, start)
+    while before - start < time {
+        try await attempt(seed)
+        let now = clock.now
+        if now - before > slowest { (slowest, slowestSeed) = (now - before, seed) }
+        seed += 1
+        tried += 1
+        before = now
+        // Yield periodically, because other long tests share the threads.
+        guard now - lastYield > .milliseconds(20) else { continue }
+        await Task.yield()
+        lastYield = clock.now
+        before = lastYield
+    }
+    FuzzSettings.log(
+        "\(name): \(tried) inputs in \(before - start); the slowest took \(slowest), seed \(slowestSeed)"
+    )
+}
+
+/// An input for which a property does not hold.
+package struct FuzzFailure: Error, CustomStringConvertible {
+    /// File and function of the test.
+    package let name: String
+    /// The seed of the failing input.
+    package let seed: UInt64
+    /// The start of the thrown error.
+    ///
+    /// `#require` has already reported the details.
+    package let reason: Substring
+
+    /// Instructions for reproducing the failure.
+    package var description: String { "APUS_SEED=\(seed) repeats it in \(name): \(reason)" }
+}
