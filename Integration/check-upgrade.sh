@@ -2,7 +2,8 @@
 # Upgrades a cluster of three nodes from an earlier revision to this one under load, node by node, and back. Checks that no
 # request and no decision is lost, that all nodes see the same all the time, that each release honours the other's sticky cookies,
 # and that a backend which an operator adds is used by all nodes that can know it. In the end each release starts the whole
-# cluster anew, from the files that the other one wrote. One line a check.
+# cluster anew, from the files that the other one wrote. Then checks/mixed-cluster does the same for certificates, bans, OIDC
+# sessions, rollouts and cluster-wide inquiries. One line a check.
 #
 # usage: check-upgrade.sh REVISION   any name that git knows for a commit, such as a74541a
 #
@@ -120,4 +121,7 @@ restart_all "$APUS_OLD"
 expect "no node has put a file of decisions aside" no_file_damaged
 expect "no node has refused or misread what another sent" no_packet_refused
 expect "no crash is in any node's log" no_crash
+for node in a b c; do kill_group "${PID[$node]}"; done
+log "certificates, bans, OIDC sessions, rollouts and inquiries"
+APUS=$APUS APUS_OLD=$APUS_OLD "$HERE/checks/mixed-cluster/check.sh" 3>&- 4>&- || fail "the mixed-cluster check passes"
 summarize

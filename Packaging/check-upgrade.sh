@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the package of an earlier revision on a host with systemd, and over it the one of this revision while clients are served:
-# configuration, decisions and connections must stay. One line a check. Needs root.
+# configuration, decisions, bans, rollouts and connections must stay. The packaged program must also read the certificates, OIDC
+# sessions and other state that earlier releases recorded. One line a check. Needs root.
 #
 #   Packaging/check-upgrade.sh REVISION [DEB]
 #
@@ -18,6 +19,8 @@ DEB=${2:-}
 # Transfers that are under way during the upgrade, enough for each instance to have some. Each takes 15 s.
 DOWNLOADS=6
 DOWNLOAD_BYTES=1500000
+# The banned client: an additional address on the loopback interface of the test host.
+BANNED=192.0.2.7
 
 require_packages debhelper dpkg-dev iproute2 mmdebstrap python3 util-linux
 # shellcheck source-path=SCRIPTDIR source=../Integration/support/servers.sh
@@ -72,6 +75,42 @@ programs() {
         cut -d ' ' -f 1 | sort --unique | xargs
 }
 
+# Whether a jq condition holds for the admin API of both instances: both_report PATH CONDITION
+both_report() {
+    local socket
+    for socket in admin admin-2; do
+        [[ $(on curl --silent --fail --unix-socket "/run/apus/$socket.sock" "http://localhost$1" | on jq "$2") == true ]] || return 1
+    done
+}
+
+# Rolls out a listener that responds with $1.
+roll_out() {
+    on sh -c 'cat >/srv/site.yaml' <<<"listeners: {shared: {address: '127.0.0.1:0', routes: [{respond: {body: $1}}]}}"
+    on apus rollout /srv/site.yaml --watch 0s --note "$1"
+}
+
+# Whether that listener's response, as "BODY STATUS", matches a regex on both instances: both_respond CLIENT-ADDRESS REGEX
+both_respond() {
+    local socket address
+    for socket in admin admin-2; do
+        address=$(on curl --silent --fail --unix-socket "/run/apus/$socket.sock" http://localhost/v1/status |
+            on jq --raw-output '.listeners[] | select(.name == "shared") | .address')
+        [[ -n $address && $(on curl --silent --interface "$1" --write-out ' %{http_code}' "http://$address/") =~ $2 ]] || return 1
+    done
+}
+
+# check_shared_state WHEN
+check_shared_state() {
+    expect "$1: both instances list the ban" \
+        wait_until 10 both_report /v1/bans "[.bans[] | [.client, .reason]] == [[\"$BANNED\", \"scraping\"]]"
+    expect "  and enforce it" wait_until 10 both_respond "$BANNED" ' (403|000)$'
+    expect "$1: both instances list the rollouts" \
+        wait_until 10 both_report /v1/rollouts '[.rollouts[] | [.note, .state]] == [["second", "done"], ["first", "done"]]'
+    expect "  and serve the last one" wait_until 10 both_respond 127.0.0.1 '^second 200$'
+    expect "$1: both instances answer a cluster-wide inquiry" \
+        wait_until 10 both_report /v1/cluster '[.members[].state] == ["alive", "alive"] and .silent + .older == []'
+}
+
 clone_revision "$REVISION"
 build_revision "$REVISION"
 mkdir "$WORK/old"
@@ -88,10 +127,23 @@ start_backends_there
 
 expect "the package of $REVISION installs" on apt-get install --yes "/srv/${OLD##*/}"
 on sed -i 's/^\( *\)- 127\.0\.0\.1:8000$/&\n\1- 127.0.0.1:8001   # an edit/' /etc/apus/apus.yaml
+HAS_ROLLOUTS=''
+if [[ $("$APUS_OLD" help) == *$'\n  rollout '* ]]; then
+    HAS_ROLLOUTS=yes
+    on sh -c 'echo "rollout: true" >>/etc/apus/apus.yaml'
+else
+    echo "skipped bans, rollouts and inquiries: $REVISION predates them"
+fi
 on systemctl --quiet enable --now apus@1 apus@2
 expect "two instances serve from two backends" wait_until 30 both_serve
 expect "one is drained" on apus drain web/127.0.0.1:8001 --admin unix:/run/apus/admin.sock
 expect "  and gets nothing" wait_until 10 test "$(answers_of)" = 8000
+if [[ -n $HAS_ROLLOUTS ]]; then
+    on ip address add "$BANNED/32" dev lo
+    for note in first second; do expect "the $note rollout completes" roll_out "$note"; done
+    expect "a client is banned" on apus ban "$BANNED" --for 1h --reason scraping
+    check_shared_state "before the upgrade"
+fi
 BEFORE=$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)
 OLD_PROGRAM=$(programs)
 
@@ -116,4 +168,18 @@ FAILURES=$(on journalctl --unit=visitor --output=cat | grep --count '^failed' ||
 expect "no visitor noticed ($FAILURES failed)" test "$FAILURES" = 0
 expect "the decision can be taken back" on apus undrain web/127.0.0.1:8001
 expect "  and both backends serve" wait_until 10 both_serve
+if [[ -n $HAS_ROLLOUTS ]]; then
+    check_shared_state "after the upgrade"
+    # With both stopped, the state can only come from the files.
+    on systemctl stop apus@1 apus@2
+    on systemctl start apus@1 apus@2
+    check_shared_state "after a full restart"
+    expect "the last rollout can be reverted" on apus rollout back
+    expect "  and the first one is served" wait_until 10 both_respond 127.0.0.1 '^first 200$'
+    expect "the ban can be lifted" on apus unban "$BANNED"
+    expect "  and the client is served" wait_until 10 both_respond "$BANNED" '^first 200$'
+fi
+log "state stored by earlier releases"
+dpkg-deb --extract "$DEB" "$WORK/unpacked"
+APUS=$WORK/unpacked/usr/bin/apus "$APUS_ROOT/Integration/checks/stored-state/check.sh" || fail "the stored-state check passes"
 summarize

@@ -49,11 +49,11 @@ def configure(template, work, values):
     return str(path)
 
 
-def connect(node, listener):
+def connect(node, listener, host=HOST):
     connection = http.client.HTTPConnection(*node.address(listener), timeout=30)
     connection.connect()
     if listener == "secure":
-        connection.sock = ssl._create_unverified_context().wrap_socket(connection.sock, server_hostname=HOST)
+        connection.sock = ssl._create_unverified_context().wrap_socket(connection.sock, server_hostname=host)
     return connection
 
 
@@ -65,9 +65,9 @@ def get(node, listener, target, headers=None):
     return response.status, response.read().decode(), response.headers
 
 
-def acme_record(state, kind, name=""):
+def acme_record(state, kind, name="", node="lb"):
     """Returns the contents of a record in the certificate file, or an empty dictionary."""
-    for record in map(json.loads, (state / "certificates-lb.txt").read_text().splitlines()[1:-1]):
+    for record in map(json.loads, (state / f"certificates-{node}.txt").read_text().splitlines()[1:-1]):
         if record["subject"].startswith(kind) and record["subject"].endswith(name):
             return json.loads(record["text"])
     return {}

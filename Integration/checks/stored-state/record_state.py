@@ -1,15 +1,13 @@
 """Has a released program write its state files, and saves them: record_state.py PROGRAM DIRECTORY WORK ACME-URL"""
 
-import http.server
 import json
 import shutil
 import sys
-import threading
 import time
 from pathlib import Path
-from urllib.parse import parse_qs, urlencode, urlsplit
 
-from common import HOST, JSONHandler, acme_record, configure, encode, get, observe, openssl
+from common import HOST, acme_record, configure, get, observe
+from oidc import log_in, start_provider
 from program import Node, Program, until
 
 PROGRAM, OUTPUT, WORK = Program(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3])
@@ -25,47 +23,9 @@ COMMANDS = [
 ]
 
 
-class Provider(JSONHandler):
-    """An OIDC provider that accepts `USER.NONCE` as an authorization code."""
-
-    def do_GET(self):
-        url = self.server.url
-        if self.path == "/keys":
-            modulus = bytes.fromhex(openssl("rsa", "-in", KEY, "-noout", "-modulus").decode().partition("=")[2])
-            self.respond({"keys": [{"kty": "RSA", "e": "AQAB", "n": encode(modulus)}]})
-        else:
-            self.respond({"issuer": url, "authorization_endpoint": url, "token_endpoint": f"{url}/token", "jwks_uri": f"{url}/keys"})
-
-    def do_POST(self):
-        user, nonce = parse_qs(self.body())["code"][0].split(".")
-        now = int(time.time())
-        claims = {"iss": self.server.url, "aud": "apus", "sub": user, "nonce": nonce, "iat": now, "exp": now + 3600}
-        if user == "large":
-            # Too large for a cookie, so the node has to store the session.
-            claims["groups"] = [f"group-{number}" for number in range(300)]
-        payload = ".".join(encode(json.dumps(part).encode()) for part in [{"alg": "RS256"}, claims])
-        signature = encode(openssl("dgst", "-sha256", "-sign", KEY, data=payload.encode()))
-        self.respond({"id_token": f"{payload}.{signature}", "access_token": "access", "refresh_token": "refresh"})
-
-
 def command(node, *arguments):
     status, output = PROGRAM.run(*arguments, "--admin", f"unix:{node.admin}")
     assert status == 0, (arguments, output)
-
-
-def cookie_header(headers):
-    pairs = [value.partition(";")[0] for value in headers.get_all("Set-Cookie")]
-    return "; ".join(pair for pair in pairs if not pair.endswith("="))
-
-
-def log_in(node, user):
-    """Returns the cookie of a new OIDC session."""
-    headers = get(node, "secure", "/", {"Sec-Fetch-Mode": "navigate", "Accept": "text/html"})[2]
-    query = parse_qs(urlsplit(headers["Location"]).query)
-    callback = urlencode({"state": query["state"][0], "code": f"{user}.{query['nonce'][0]}"})
-    cookie = cookie_header(get(node, "secure", f"/oauth2/callback?{callback}", {"Cookie": cookie_header(headers)})[2])
-    assert get(node, "secure", "/", {"Cookie": cookie})[:2] == (200, user)
-    return cookie
 
 
 def fill(node, values):
@@ -93,11 +53,7 @@ def fill(node, values):
 
 
 def main():
-    openssl("genrsa", "-out", KEY, "2048")
-    provider = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider)
-    provider.url = f"http://127.0.0.1:{provider.server_port}"
-    threading.Thread(target=provider.serve_forever, daemon=True).start()
-    values = {"acme": sys.argv[4], "issuer": provider.url, "names": HOST}
+    values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST}
     STATE.mkdir()
     node = Node(PROGRAM, configure(TEMPLATE, WORK, values), str(WORK / "admin.sock"))
     try:

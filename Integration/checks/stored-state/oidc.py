@@ -1,0 +1,58 @@
+"""An OIDC provider, and a client that logs in with it."""
+
+import http.server
+import json
+import threading
+import time
+from urllib.parse import parse_qs, urlencode, urlsplit
+
+from common import JSONHandler, encode, get, openssl
+
+
+class Provider(JSONHandler):
+    """An OIDC provider that accepts `USER.NONCE` as an authorization code."""
+
+    def do_GET(self):
+        url = self.server.url
+        if self.path == "/keys":
+            modulus = bytes.fromhex(openssl("rsa", "-in", self.server.key, "-noout", "-modulus").decode().partition("=")[2])
+            self.respond({"keys": [{"kty": "RSA", "e": "AQAB", "n": encode(modulus)}]})
+        else:
+            self.respond({"issuer": url, "authorization_endpoint": url, "token_endpoint": f"{url}/token", "jwks_uri": f"{url}/keys"})
+
+    def do_POST(self):
+        user, nonce = parse_qs(self.body())["code"][0].split(".")
+        now = int(time.time())
+        claims = {"iss": self.server.url, "aud": "apus", "sub": user, "nonce": nonce, "iat": now, "exp": now + 3600}
+        if user == "large":
+            # Too large for a cookie, so the node has to store the session.
+            claims["groups"] = [f"group-{number}" for number in range(300)]
+        payload = ".".join(encode(json.dumps(part).encode()) for part in [{"alg": "RS256"}, claims])
+        signature = encode(openssl("dgst", "-sha256", "-sign", self.server.key, data=payload.encode()))
+        self.respond({"id_token": f"{payload}.{signature}", "access_token": "access", "refresh_token": "refresh"})
+
+
+def start_provider(key):
+    """Writes a signing key to the path `key`, starts a provider and returns its URL."""
+    openssl("genrsa", "-out", key, "2048")
+    provider = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider)
+    provider.url = f"http://127.0.0.1:{provider.server_port}"
+    provider.key = key
+    threading.Thread(target=provider.serve_forever, daemon=True).start()
+    return provider.url
+
+
+def cookie_header(headers):
+    pairs = [value.partition(";")[0] for value in headers.get_all("Set-Cookie")]
+    return "; ".join(pair for pair in pairs if not pair.endswith("="))
+
+
+def log_in(node, user, callback_node=None):
+    """Returns the cookie of a new OIDC session. The callback goes to `callback_node`, by default to `node`."""
+    headers = get(node, "secure", "/", {"Sec-Fetch-Mode": "navigate", "Accept": "text/html"})[2]
+    query = parse_qs(urlsplit(headers["Location"]).query)
+    callback = urlencode({"state": query["state"][0], "code": f"{user}.{query['nonce'][0]}"})
+    node = callback_node or node
+    cookie = cookie_header(get(node, "secure", f"/oauth2/callback?{callback}", {"Cookie": cookie_header(headers)})[2])
+    assert get(node, "secure", "/", {"Cookie": cookie})[:2] == (200, user)
+    return cookie
