@@ -1,4 +1,4 @@
-/// Runs a node with these routes on listener `web`, and one single-backend pool per name.
+/// Runs a node with these routes on listener `web`, and a pool with one backend per name.
 ///
 /// `listener` and `pool` take extra keys in YAML flow syntax, such as `keepalive: 0`.
 func serve<Result>(

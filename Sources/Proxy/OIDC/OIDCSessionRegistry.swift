@@ -59,7 +59,7 @@ package final class OIDCSessionRegistry: Sendable {
         (self.keySource, self.eventLoop, self.logger) = (keys, eventLoop, logger)
     }
 
-    /// Sets the cluster peers.
+    /// Sets the other cluster members.
     ///
     /// Nil releases them.
     package func setMembers(_ members: (any OIDCSessionPeers)?) { self.state.withLockedValue { $0.members = members } }
