@@ -48,10 +48,11 @@ start_host() {
         --propagation private bash -eu "${@:2}"' boot "$CGROUPS/apus-$$-$1" "$SUPPORT/boot-folder" "$DEBIANS/$2" "$root" "$1" \
         >"$WORK/$1.boot" 2>&1 </dev/null &
     GROUPS_STARTED+=("$!")
-    wait_until 20 first_process "$1" || die "the host $1 does not start: $(<"$WORK/$1.boot")"
-    first_process "$1" >"$root.pid"
+    wait_until 20 save_first_process "$1" "$root.pid" || die "the host $1 does not start: $(<"$WORK/$1.boot")"
     wait_until 60 host_is_up "$1" || die "systemd does not come up on $1: $(on_host "$1" systemctl list-units --failed)"
 }
+
+save_first_process() { first_process "$1" >"$2"; }
 
 # The id that systemd of a host has on this machine.
 first_process() {
