@@ -111,7 +111,7 @@ struct ChunkedDecoderTests {
         #expect(decoded.length == body.utf8.count)
         for name in [
             "Set-Cookie", "Authorization", "TE", "Trailer", "If-Match", "Cache-Control", "X-Forwarded-For",
-            "X-Forwarded-Client-Cert", "x_forwarded_for", "X-Forwarded-X", "Strict-Transport-Security",
+            "X-Forwarded-Client-Cert", "x_forwarded_for", "X-Real-IP", "X-Forwarded-X", "Strict-Transport-Security",
         ] {
             #expect(text(decode("0\r\n\(name): x\r\n\r\n").forwarded) == "0\r\n\r\n")
         }
