@@ -32,7 +32,7 @@ struct PoolComposition: Sendable {
     ///   - pool: The pool as it is configured.
     ///   - additions: Operators' additions and removals of its backends.
     ///   - lists: All known lists.
-    ///   - refusesUnixSockets: Whether the pool cannot have backends on Unix sockets.
+    ///   - rejectsUnixSockets: Whether the pool cannot have backends on Unix sockets.
     ///   - before: The ``expansions`` of the previous composition.
     ///   - count: The previous number of backends, for which memory is reserved.
     init(
