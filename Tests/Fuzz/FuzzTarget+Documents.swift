@@ -43,22 +43,25 @@ extension FuzzTarget {
         return results.contains(true)
     }
 
-    private static let secret = [UInt8](repeating: 7, count: 33)
-    private static let jwks = #"{"keys": [{"kty": "oct", "alg": "HS256", "k": "\#(Base64.text(of: secret))"}]}"#
+    private static let signingKey = SigningKey.generate()
+    private static let jwks = """
+        {"keys": [{"kty": "EC", "crv": "P-256", "x": "\(Base64.text(of: signingKey?.x ?? [], as: .url))",
+        "y": "\(Base64.text(of: signingKey?.y ?? [], as: .url))"}]}
+        """
     private static let keySet = try? JWKSet(document: Array(jwks.utf8))
     private static let pointers = JSONPointerTree([["a"]: 0, ["b", "0", "c"]: 1])
 
     /// Uses the input as a request body, a JWKS, a whole JWT, and the header and the claims of a correctly signed JWT.
     static let json = Self(name: "json") {
         utf8([
-            jwks, #"{"alg": "HS256", "typ": "JWT", "kid": "a"}"#,
+            jwks, #"{"alg": "ES256", "typ": "JWT", "kid": "a"}"#,
             #"{"iss": "a", "aud": ["a"], "exp": 2e9, "nbf": -1.5, "a": "\ud83d\ude00\n", "b": [{"c": null}, true]}"#,
         ])
     } parse: { input in
         guard let keySet else { return false }
         _ = input.withUnsafeBytes { JSONScanner.values(at: pointers, in: $0, within: MatchBudget()) }
         _ = try? JWKSet(document: input)
-        for token in [input, sign(input, Array("{}".utf8)), sign(Array(#"{"alg": "HS256"}"#.utf8), input)] {
+        for token in [input, sign(input, Array("{}".utf8)), sign(Array(#"{"alg": "ES256"}"#.utf8), input)] {
             _ = try? VerifiedJWT(token, keys: keySet, rules: JWTValidationRules(audiences: ["a"], leeway: 60), now: 1)
                 .claim(
                     "b.c"
@@ -69,7 +72,7 @@ extension FuzzTarget {
 
     private static func sign(_ header: [UInt8], _ claims: [UInt8]) -> [UInt8] {
         let content = Array("\(Base64.text(of: header, as: .url)).\(Base64.text(of: claims, as: .url))".utf8)
-        let signature = HMACSHA256(key: SymmetricKey(data: secret)).authenticationCode(of: content)
+        let signature = signingKey?.signature(of: content) ?? []
         return content + ".\(Base64.text(of: signature, as: .url))".utf8
     }
 
