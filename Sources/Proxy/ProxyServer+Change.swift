@@ -17,7 +17,7 @@ extension ProxyServer {
                 ? [] : pools.compactMap { pool in state.updateBackends(pool).map { (supervisor: $0, pool: pool) } }
         }
         guard !changed.isEmpty else { return }
-        // The control loop runs until the node has ended.
+        // This cannot fail, because the control loop runs until the node exits.
         try? await self.controlLoop.submit {
             self.supervisorFactory.publisher.batch {
                 for (supervisor, pool) in changed { self.cluster.change(supervisor, to: pool.backends) }

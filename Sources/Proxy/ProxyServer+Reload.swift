@@ -143,7 +143,7 @@ extension ProxyServer {
         }
     }
 
-    /// The same limit as at startup.
+    /// How long a reload waits for the first health checks; the same as at startup.
     private static let firstHealthCheckTimeout = Duration.seconds(10)
 
     private struct ListenerPlan: Sendable {

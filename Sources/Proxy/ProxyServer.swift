@@ -32,7 +32,7 @@ package final class ProxyServer: Sendable {
     package let cluster: ClusterBridge
     /// The token buckets of all rate limits; they outlive a reload.
     let buckets = TokenBucketTable(salt: .random(in: .min ... .max))
-    /// How many connections each client has, for all limits on that; they outlive a reload as well.
+    /// The connection count of each client, shared by all `client_limit` settings and kept across reloads.
     let clientCounts = ClientConnectionCounts()
     package let bans: BanTable
     package let oidcSessions: OIDCSessionRegistry
@@ -42,7 +42,7 @@ package final class ProxyServer: Sendable {
     let rejectedClients = NIOLockedValueBox(RejectedClientLog())
     /// Limits certificate expiry warnings to one a day.
     let expiryWarnings = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
-    /// The cache of checked passwords and tokens; it outlives a reload, too.
+    /// The cache of verified passwords and tokens, kept across reloads.
     let authCache = AuthResultCache()
     /// The lookup tables configured as `maps`.
     let maps = MapLoader()
@@ -256,7 +256,7 @@ package final class ProxyServer: Sendable {
 
     package func start() async {
         let supervisors = self.state.withLockedValue { $0.supervisors }
-        // The control loop runs until the node has ended.
+        // This cannot fail, because the control loop runs until the node exits.
         try? await self.controlLoop.submit {
             for supervisor in supervisors { supervisor.start() }
             if self.supervisorFactory.environment.isClustered { self.cluster.start(on: self.controlLoop) }

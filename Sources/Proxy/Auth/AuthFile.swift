@@ -19,7 +19,7 @@ final class AuthFile<Content: Sendable>: WatchedFiles {
     ///
     /// - Parameters:
     ///   - path: The path of the file.
-    ///   - read: Parses the file's bytes, and throws if they are invalid.
+    ///   - parse: Parses the file's bytes, and throws if they are invalid.
     /// - Throws: ``TLSFileError`` if the file is unreadable or invalid.
     init(_ path: String, read: @escaping @Sendable ([UInt8]) throws -> Content) throws {
         self.path = path

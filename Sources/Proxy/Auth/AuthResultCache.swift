@@ -40,7 +40,7 @@ final class AuthResultCache: Sendable {
         weak var file: (any WatchedFiles & AnyObject)?
     }
 
-    /// The queue limit.
+    /// The maximum number of queued verifications.
     ///
     /// A longer queue would outlast any client's timeout.
     private static let maxPending = 4_096

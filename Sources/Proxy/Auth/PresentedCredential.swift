@@ -179,7 +179,7 @@ struct JWTAuthenticator: Authenticator {
                 let token = try VerifiedJWT(text, keys: keys.content, rules: rules, now: now)
                 let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.lifetimes.good
                 if let oidc, !token.claims.satisfy(oidc) {
-                    return (.invalid("access denied: token claims do not match allow"), Self.lifetimes.bad)
+                    return (.invalid("access denied: token claims do not match 'allow'"), Self.lifetimes.bad)
                 }
                 var lines: [RawHeader] = claims.compactMap { claim in
                     token.claim(claim.value)?.headerValue.map { (claim.name, Array($0.utf8)) }

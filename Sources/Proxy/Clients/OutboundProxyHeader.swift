@@ -15,7 +15,7 @@ struct OutboundProxyHeader {
         self.header = ByteBuffer(bytes: ProxyProtocolHeader(endpoints: route).bytes(version))
     }
 
-    /// The header at the first call; nil afterwards.
+    /// Returns the header on the first call, and nil afterwards.
     mutating func takeHeader() -> ByteBuffer? { self.header.take() }
 }
 

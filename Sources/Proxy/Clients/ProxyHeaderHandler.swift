@@ -14,7 +14,7 @@ final class ProxyHeaderHandler: ChannelInboundHandler, RemovableChannelHandler, 
     private enum State {
         /// The header is incomplete.
         ///
-        /// Can transition to ``done`` and ``broken``.
+        /// Can transition to ``done`` and ``invalid``.
         case waiting
         /// The header has been read, and further bytes pass through.
         case done

@@ -18,7 +18,7 @@ extension DatagramSession {
 
     /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
     ///
-    /// `mayRepeat` allows failed backends to be retried when no other is left. `send` writes to the given socket.
+    /// `mayRetryFailed` allows failed backends to be retried when no other is left. `send` writes to the given socket.
     func deliver(mayRepeat: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
         for _ in 0...TriedIndices.capacity {
             if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) {

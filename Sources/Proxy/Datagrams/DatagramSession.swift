@@ -18,15 +18,15 @@ final class DatagramSession: SocketSource {
     unowned(unsafe) let listener: DatagramListener
     /// The pool that the session's backend belongs to.
     var pool: LoopPool
-    /// The last backend; nil before the first.
+    /// The current or most recent backend, or nil if none has been picked yet.
     var backend: LoopBackend?
-    /// The socket that is connected to the backend; -1 without.
+    /// The socket connected to the backend, or -1 if there is none.
     var upstream: CInt = -1
     /// The address that the socket is connected to; nil before the first.
     var address: SocketAddress?
     /// The number of backend addresses that have failed since the last response.
     var failedAddressCount = 0
-    /// The session's slot at the backend; nil without a socket.
+    /// Counts the session toward the backend's load while its socket is open.
     var lease: Lease?
     /// The backends that have failed since the last response.
     var tried = TriedBackends()

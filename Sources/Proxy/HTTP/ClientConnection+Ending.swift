@@ -12,7 +12,7 @@ extension ClientConnection {
     func closeWhenWritten(linger: Bool, now: UInt64) {
         guard !self.isGone else { return }
         self.closing = .writing
-        // The unused bytes belong to a request body whose end has to be found.
+        // Buffered input is part of the request body, so parse it to find where the body ends.
         if let bytes = self.input.bytes.take(), self.lingeringInput != nil { self.discard(bytes) }
         self.setDeadline(.closing, now: now, after: self.listener.settings.idleTimeout)
         if self.stream == nil, linger || self.tls != nil, !self.input.isClosed {

@@ -12,15 +12,15 @@ import Routing
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class ClientConnection: TimedObject, @unchecked Sendable {
     enum DeadlinePurpose {
-        /// The end of the TLS handshake.
+        /// The deadline for completing the TLS handshake.
         case handshake
-        /// The next request's first byte.
+        /// The deadline for the next request's first byte.
         case nextRequest
-        /// The rest of a request's head.
+        /// The deadline for receiving the complete request head.
         case head
-        /// The next step of the exchange, whether the client's or the backend's.
+        /// The deadline for the exchange's next step, by the client or the backend.
         case exchange
-        /// The end of a connection that is being closed.
+        /// The deadline for completing a graceful close.
         case closing
     }
 
@@ -347,7 +347,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 }
 
 extension ByteBuffer {
-    /// Whether it holds one or two empty lines and nothing else.
+    /// Whether the buffer holds one or two empty lines and nothing else.
     fileprivate var isEmptyLines: Bool {
         let bytes = self.readableBytesView
         return bytes.elementsEqual([0x0D, 0x0A]) || bytes.elementsEqual([0x0D, 0x0A, 0x0D, 0x0A])

@@ -125,7 +125,7 @@ struct ExchangeStateMachine {
     private var requestsUpgrade = false
     private var isHTTP10 = false
     private var attempts = 0
-    /// Whether a backend may have seen something of the request.
+    /// Whether a backend may have received any part of the request.
     private var isSent = false
     /// Whether this request has already hit a stale keep-alive connection.
     private var wasStale = false

@@ -9,8 +9,8 @@ import Tracing
 /// One HTTP request and its response.
 ///
 /// This file has the phases in order: admit, route, rewrite, pick, send, response, account. Each has a directory with
-/// the details. The first three produce a ``Destination``; the pick starts then, or when a suspended request resumes.
-/// ``ExchangeStateMachine`` interprets the events from the ``ClientConnection`` and the ``Attempt``s.
+/// the details. The first three produce a ``RequestDestination``; a backend is picked then, or when a suspended request
+/// resumes. ``ExchangeStateMachine`` interprets the events from the ``ClientConnection`` and the ``Attempt``s.
 ///
 /// Exchange objects are reused, even by other connections, so code that ends an exchange must not touch it afterwards.
 /// Confined to its event loop.

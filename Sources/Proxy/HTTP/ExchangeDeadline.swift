@@ -9,7 +9,8 @@ enum ExchangeDeadline {
         switch (exchange.machine.response, exchange.machine.request) {
         case (.pending, .complete): RetryHandler.attemptTimeout(for: exchange, pool)
         case (.pending, _) where exchange.upstream?.isWritable != false: exchange.bodyTimeout
-        // An HTTP/2 client that has half-closed its connection sends no window updates, so use the idle timeout.
+        // Tunnels use the tunnel timeout, unless the HTTP/2 client has half-closed its connection. Such a client sends
+        // no window updates, so it gets the idle timeout below.
         case (.tunnel, _) where exchange.connection.stream?.isConnectionFinished != true:
             exchange.route?.tunnelTimeout ?? pool.settings.tunnelTimeout
         default: exchange.route?.idleTimeout ?? pool.settings.idleTimeout

@@ -24,7 +24,7 @@ final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, Strea
     private var discardedBytes = 0
     /// Whether the connection ends because of an error.
     private var hasFailed = false
-    /// Set while the end of a stream waits for the client to read.
+    /// Set while a stream reset is queued behind data that the client has not read.
     private var readingDeadline: HTTP2StallDeadline?
 
     /// Takes over from the ``ClientConnection`` that the connection began with.

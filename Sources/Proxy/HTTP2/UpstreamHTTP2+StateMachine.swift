@@ -40,7 +40,7 @@ struct UpstreamHTTP2StateMachine {
     /// Creates the state of a new connection.
     ///
     /// `maxStreams` is the configured concurrency limit, `lastLimit` the backend's last advertised limit on any
-    /// connection, and `streamsLeft` the lifetime total.
+    /// connection, and `remainingStreamIDs` the lifetime total.
     init(maxStreams: Int, lastLimit: Int? = nil, streamsLeft: Int = 1 << 29) {
         self.maxStreams = maxStreams
         self.limit = min(maxStreams, lastLimit ?? Self.assumedLimit, Self.assumedLimit)

@@ -177,7 +177,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     override func tlsEstablished(_ agreed: String?) { self.negotiated(on: agreed) }
 
     override func inputEnded() {
-        // Owners that wait must not get a stream in what is left of this iteration.
+        // Mark the connection closed now, so that no stream is opened on it later in this event loop iteration.
         if self.isReady { self.markClosed() }
         self.transport?.close()
     }

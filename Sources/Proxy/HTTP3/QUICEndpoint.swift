@@ -31,7 +31,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
     /// The connections with a handshake in progress, oldest first.
     private(set) var handshakes: [DownstreamHTTP3] = []
-    /// The unowned slots that this endpoint also reads.
+    /// Readers for the sockets that no instance owns, keyed by slot (socket index).
     private var freeSlots: [Int: UnownedSlotReader] = [:]
     /// Whether the endpoint rejects new connections and closes after its last one.
     private var isDrainRequested = false

@@ -12,7 +12,7 @@ struct AdaptiveConnectionLimit: Equatable {
     let minimum: Int
     let maximum: Int
     private(set) var value: Int
-    /// The fraction of the memory that was in use when the ceiling was last lowered.
+    /// The fraction of memory that was in use when the limit was last lowered.
     private var usageWhenLowered = 0.0
 
     init(minimum: Int, maximum: Int) {
@@ -21,7 +21,9 @@ struct AdaptiveConnectionLimit: Equatable {
         self.value = maximum
     }
 
-    /// Adapts the ceiling to the fraction of memory in use and to the number of connections; to be called every second.
+    /// Adapts the limit to the fraction of memory in use and the connection count.
+    ///
+    /// Call it every second.
     mutating func update(memory: Double, connections: Int) {
         if memory < Self.lowWatermark {
             self.usageWhenLowered = 0

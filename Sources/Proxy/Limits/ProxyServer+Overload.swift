@@ -97,7 +97,7 @@ extension ProxyServer {
             "connection limit reached; rejecting new connections with 503",
             metadata: [
                 "connections": "\(limit)",
-                "remedy": isMemoryShort ? "more memory" : "more descriptors (LimitNOFILE=) or node.max_connections",
+                "remedy": isMemoryShort ? "add memory" : "increase LimitNOFILE= or node.max_connections",
             ]
         )
     }

@@ -66,7 +66,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
 
     /// Starts accepting, and takes ownership of the inherited socket.
     ///
-    /// `shared` controls whether this instance accepts, and counts its connections. Throws `SystemFailure` if a thread
+    /// `acceptState` says whether this instance accepts, and counts its connections. Throws `SystemFailure` if a thread
     /// or descriptor cannot be created, in which case the caller keeps the socket.
     static func start(
         _ socket: ListeningSocket,

@@ -8,7 +8,7 @@ import Routing
 final class ListenerRoutes: Sendable {
     /// Listener-wide settings derived from its routes.
     struct Requirements {
-        /// See `[Route].hiddenHeaders`.
+        /// The identity headers that are stripped from client requests for every host.
         var hiddenHeaders: Set<String> = []
         /// Headers that are stripped only for one host pattern; the key nil stands for routes without a host.
         var hiddenHeadersByHost: [Route.Host?: HeaderNameSet] = [:]
@@ -151,6 +151,6 @@ final class ListenerRoutes: Sendable {
 }
 
 extension Route {
-    /// Its hosts, or a single nil if it matches every host.
+    /// The route's hosts, or a single nil if it matches every host.
     fileprivate var hostPatterns: [Host?] { self.match.hosts.isEmpty ? [nil] : self.match.hosts }
 }

@@ -13,7 +13,7 @@ struct RouteGroupLayout: Sendable {
     let starts: [Int]
     /// The ordered group indices in each bucket; empty if there are no added routes.
     let buckets: [[Int]]
-    /// The added groups in their order.
+    /// The dynamically added route groups, in order, each with its index.
     private let added: [(group: RouteGroup, index: Int)]
 
     /// Creates a layout that keeps the indices of the previous one, if any.

@@ -260,7 +260,7 @@ final class LoopAccessLog: @unchecked Sendable {
 
     /// Writes a TCP or UDP line from the template, or returns false if the format is JSON.
     ///
-    /// `line` holds the values captured by ``begin(_:client:listener:tls:)``.
+    /// `line` holds the values captured by ``beginLine(_:client:listener:tls:)``.
     func write(
         _ line: inout ByteBuffer,
         version: StaticString,

@@ -320,7 +320,7 @@ final class Worker: @unchecked Sendable {
         self.clients.slots.release()
     }
 
-    /// From now on each response ends its connection.
+    /// Starts a graceful shutdown: each client connection closes after its next response.
     func beginDraining() {
         guard !self.isDraining else { return }
         self.isDraining = true

@@ -9,7 +9,9 @@ import NIOCore
 /// read, which opens the flow control window; written bytes wait for the peer's window. Confined to its event loop.
 class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     final let stream: MessageStream
-    /// Owned by the subclass.
+    /// The connection that carries this stream.
+    ///
+    /// The subclass holds the strong reference.
     private final unowned(unsafe) let parent: MultiplexedConnection
     /// Received bytes that have not been read yet.
     private final var pendingInput: ByteBuffer?

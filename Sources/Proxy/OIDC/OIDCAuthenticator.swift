@@ -118,7 +118,7 @@ final class OIDCAuthenticator: Sendable {
     {
         guard cached.isAllowed, let client = cached.client else {
             let response = isBrowser() ? self.flow.forbidden(cached.client?.user ?? "") : .error(403)
-            return .customResponse(response, cause: "access denied: user claims do not match allow")
+            return .customResponse(response, cause: "access denied: user claims do not match 'allow'")
         }
         guard cached.revision > presented.revision,
             let session = self.sessionManager.open(cached.sealed, at: cached.host)

@@ -9,7 +9,7 @@ struct OIDCAuthenticatorSet: Sendable {
     /// An OIDC client and the hosts on which its callback and logout paths are served.
     struct Site {
         fileprivate let flow: OIDCLoginFlow
-        /// A set for each group of routes; nil for all hosts.
+        /// The host patterns, with one set per route group, or nil if all hosts match.
         fileprivate var hosts: [Set<Route.Host>]?
 
         /// Returns one site per OIDC client in a route group.

@@ -91,7 +91,7 @@ struct OIDCCookies: Sendable {
             body
         )
         if let changed { return changed }
-        // The exchange still has the pool of its previous request.
+        // Clear the pool, which a reused exchange still holds from its previous request.
         exchange.pool = nil
         return .rejection(RequestRejection(.malformedRequest))
     }

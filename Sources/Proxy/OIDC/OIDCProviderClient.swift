@@ -9,7 +9,7 @@ import NIOPosix
 
 /// Sends requests to the OpenID provider on behalf of one OIDC client.
 final class OIDCProviderClient: Sendable {
-    /// How long a discovery result, successful or not, stands for the provider's availability.
+    /// How long the result of a discovery request, successful or not, is cached.
     private static let discoveryCacheTime = Duration.seconds(5)
     private static let timeouts = (description: Duration.seconds(3), tokens: Duration.seconds(10))
     /// The limit on concurrent requests, since anyone can submit bogus authorization codes.

@@ -14,7 +14,7 @@ final class OIDCSessionManager: Sendable {
     enum Kind: UInt8 {
         /// The sealed session.
         ///
-        /// The entry's number is its revision, or ``OIDCSessionManager/ended``.
+        /// The entry's number is its revision, or ``OIDCSessionManager/tombstoneRevision``.
         case session
         /// The provider was unavailable, so no refresh is attempted until the entry ends.
         case backoff

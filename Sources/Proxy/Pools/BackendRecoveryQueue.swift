@@ -31,7 +31,7 @@ final class BackendRecoveryQueue: TimedObject {
         guard self.waiters.remove(client) else { return }
         self.count -= 1
         self.pool.shared.outage.leave()
-        // The wheel does not keep its objects alive.
+        // The timer wheel does not retain its entries, so remove this one before it can be deallocated.
         if self.count == 0 { self.pool.worker.timers.remove(self) }
     }
 

@@ -30,7 +30,9 @@ struct Lease: ~Copyable {
 
 /// The pool-wide `max_connections` limit, in which each request holds a slot as well.
 extension LoopPool {
-    /// Moves one request from the limit of the pool before a reload to this one's; either pool may have none.
+    /// Moves one request's `max_connections` slot from the replaced pool to this one.
+    ///
+    /// Either pool may be unlimited.
     fileprivate func takeOver(from old: LoopPool) {
         guard self.shared.slots !== old.shared.slots else { return }
         old.shared.slots?.release()

@@ -121,7 +121,7 @@ struct LoopBackends {
     /// - Returns: The removed backends.
     mutating func apply(_ roster: PoolBackendList) -> [LoopBackend] {
         let before = self.current
-        // A roster knows the indices in its immediate predecessor, which is usually the current list.
+        // Each backend list records its backends' indices in the previous generation, usually the current list.
         let isNext = roster.generation == self.rosterNumber + 1
         let known = isNext ? [:] : self.byIdentity
         self.rosterNumber = roster.generation

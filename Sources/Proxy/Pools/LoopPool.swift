@@ -316,10 +316,10 @@ final class LoopPool: @unchecked Sendable {
         self.shared.leaveQueue(loop: self.worker.index, oldest: self.waiters.oldest)
     }
 
-    /// Whether any request waits, on whatever loop.
+    /// Whether any event loop has a request queued for this pool.
     var hasWaiting: Bool { self.roster.hasLimits && self.shared.waiting > 0 }
 
-    /// The pool that has this one's name after a reload; nil where none has.
+    /// The pool with the same name after a reload, or nil if the pool was removed.
     var successor: LoopPool? { self.worker.pools.first { $0.settings.name == self.settings.name } }
 
     /// This pool, or the one that a reload has put in its place.
@@ -342,9 +342,9 @@ final class LoopPool: @unchecked Sendable {
         }
     }
 
-    /// Serves this loop's waiting requests, and wakes another loop when there may be free slots left.
+    /// Dispatches this loop's queued requests, and wakes another loop if backend capacity may remain.
     ///
-    /// The requests that a slot was meant for may be gone in the meantime, or may have tried that backend before.
+    /// Capacity can remain because the queued requests have been canceled or have already tried the free backend.
     func serveQueueOrWakePeer() {
         guard self.serveWaiting(), self.shared.waiting > 0, let loop = self.shared.loop(behind: self.worker.index)
         else {

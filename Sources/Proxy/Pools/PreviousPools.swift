@@ -25,7 +25,7 @@ struct PreviousPools: Sendable {
         return self.byName.values.map(\.supervisor).filter { !kept.contains(ObjectIdentifier($0)) }
     }
 
-    /// The pool that a supervisor has now; nil for a new one.
+    /// Returns a supervisor's pool configuration from before the reload, or nil if the supervisor is new.
     func pool(of supervisor: PoolSupervisor) -> Pool? {
         self[supervisor.shared.settings.name].flatMap { $0.supervisor === supervisor ? $0.pool : nil }
     }

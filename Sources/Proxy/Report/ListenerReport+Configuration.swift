@@ -20,7 +20,7 @@ extension ListenerReport {
             }
     }
 
-    /// Such as `100 per 1s by client_ip, 20 at a time by client_ip`; nil without any.
+    /// Summarizes the limits, such as `100 per 1s by client_ip, 20 at a time by client_ip`; nil if there are none.
     private static func limits(_ rate: RateLimit?, _ clients: ClientLimit?) -> String? {
         let texts = [rate?.summary, clients.map { "\($0.connections) at a time by \($0.key.summary)" }]
         return texts.contains { $0 != nil } ? texts.compactMap(\.self).joined(separator: ", ") : nil

@@ -56,7 +56,7 @@ struct MergedLoopMetrics: Sendable {
 
 /// The counters to collect from the event loops.
 struct MetricsSelection: Sendable {
-    /// The names of consecutive pools, beginning at index `start`.
+    /// The names of consecutive pools, beginning at `startIndex`.
     var pools: [String] = []
     var start = 0
     /// Nil for all backends of these pools.
@@ -66,7 +66,7 @@ struct MetricsSelection: Sendable {
     fileprivate func pools(of worker: Worker) -> [LoopPool] {
         let expected = worker.pools.dropFirst(self.start).prefix(self.pools.count)
         guard !expected.elementsEqual(self.pools, by: { $0.settings.name == $1 }) else { return Array(expected) }
-        // The list has changed meanwhile.
+        // A reload has changed the pool list, so look the pools up by name.
         let names = Set(self.pools)
         return worker.pools.filter { names.contains($0.settings.name) }
     }

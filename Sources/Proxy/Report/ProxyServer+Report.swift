@@ -52,8 +52,8 @@ extension ProxyServer {
 
     /// Returns the report without its pools, which are first passed to `take` in ordered batches.
     ///
-    /// Unless `isWhole` is set, Ingress and container pools without health checks omit their backends until their first
-    /// request, since there may be tens of thousands.
+    /// Unless `includesAllBackends` is set, Ingress and container pools without health checks omit their backends
+    /// until their first request, since there may be tens of thousands.
     package func report(isWhole: Bool, take: ([PoolReport]) -> Void) async -> NodeReport {
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
             (state.supervisors, state.describeListeners(), state.listeners)
@@ -107,7 +107,7 @@ extension ProxyServer {
                 return SupervisorState(supervisor, withBackends: isWanted)
             }
         }
-        // The control loop runs until the node has ended.
+        // This cannot fail, because the control loop runs until the node exits.
         let supervisions = (try? await gathered.get()) ?? []
         counts.foldRemovedBackends(except: supervisions.map(\.roster))
         return zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }

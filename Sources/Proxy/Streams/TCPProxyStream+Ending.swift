@@ -64,7 +64,7 @@ extension TCPProxyStream {
     func inputEnded(_ side: TCPStreamSide) {
         // The ClientHello can no longer be completed.
         if self.machine.phase == .readingPreamble, self.pendingSteps.first == .hello { self.skipHello() }
-        // Neither can a PROXY header or a TLS handshake.
+        // Input that ends during the PROXY header or the TLS handshake leaves that step incomplete, so end the stream.
         guard self.machine.phase != .readingPreamble else {
             self.end(.clientGone)
             return

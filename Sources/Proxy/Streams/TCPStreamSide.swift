@@ -69,7 +69,7 @@ final class TCPStreamSide: ConnectionDelegate {
             self.stream?.bytesDiscarded()
         } else {
             self.stream?.bytesForwarded(bytes.readableBytes, from: self.side)
-            // They are flushed at the end of the read, in one packet with the FIN if that follows.
+            // The bytes are flushed at the end of the read, in one packet with the FIN if that follows.
             other.connection.enqueue(bytes)
         }
     }

@@ -22,7 +22,7 @@ struct OTLPClient: Sendable {
     /// `node` holds the default resource attributes, which the configuration may override. Throws if the URL or the CA
     /// certificates are invalid.
     init(_ traces: TracingSettings, node: [String: String], version: String, eventLoop: any EventLoop) throws {
-        guard let address = HTTPURL(traces.url) else { throw HTTPClient.Failure(text: "traces.to is not a URL") }
+        guard let address = HTTPURL(traces.url) else { throw HTTPClient.Failure(text: "'traces.to' must be a URL") }
         self.traces = traces
         self.address = address
         self.headers =

@@ -79,7 +79,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Extra bytes would be delivered as the next client's response, so everything that arrived with the response is
     /// read first, and any extra data closes the connection.
     ///
-    /// Only then is the lease released and the client's `backendReturned()` called, so that the next request finds the
+    /// Only then is the lease released and the client's `backendReleased()` called, so that the next request finds the
     /// connection. The idle timeout counts from `now`.
     func exchangeEnded(_ waitingClient: ClientConnection, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil

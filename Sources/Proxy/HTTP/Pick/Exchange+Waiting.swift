@@ -78,7 +78,7 @@ extension Exchange: PoolWaiter {
         return session.acquire(from: pool, key: self.hashKey, tried: self.tried, now: now)
     }
 
-    /// Acquires a slot for which no request in the queue waits; see ``SessionAffinity/acquireReserved(from:tried:now:)``.
+    /// Leases a sticky session's backend without queueing, if that backend accepts only existing sessions.
     func acquireReserved(from pool: LoopPool, now: UInt64) -> Lease? {
         self.session?.acquireReserved(from: pool, tried: self.tried, now: now)
     }
@@ -139,7 +139,7 @@ extension Exchange {
         if pool.isRetired { self.move(to: pool.successor) }
     }
 
-    /// Returns how long to wait for recovery after this failure, or nil if waiting cannot help.
+    /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
     private func recoveryDeadline(in pool: LoopPool, after reason: LocalResponseReason, now: UInt64) -> UInt64? {
         let end = now &+ (RetryHandler.plan(for: self, pool)?.backendWait ?? RetryPolicy.defaultWait)
         switch reason {

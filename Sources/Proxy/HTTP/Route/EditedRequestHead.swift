@@ -84,7 +84,9 @@ enum EditedRequestHead {
         }
     }
 
-    /// Copies the head with a range replaced by bytes that are no longer, and returns the new length.
+    /// Copies the head with a range replaced, and returns the new length.
+    ///
+    /// The replacement must fit in the range.
     private static func copy(
         _ head: Slice<UnsafeRawBufferPointer>,
         to memory: UnsafeMutableRawBufferPointer,

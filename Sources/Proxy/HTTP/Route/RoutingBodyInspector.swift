@@ -21,7 +21,7 @@ struct RoutingBodyInspector {
 
     /// The original request head.
     let head: ByteBuffer
-    /// The limits it was parsed with.
+    /// The limits that the head was parsed with.
     let headLimits: HeadLimits
     /// The maximum number of payload bytes to inspect.
     let limit: Int

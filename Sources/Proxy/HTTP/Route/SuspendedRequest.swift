@@ -25,7 +25,7 @@ class SuspendedRequest: @unchecked Sendable {
     /// Calls a closure with the request, whose head is parsed again.
     final func withView<Result>(_ body: (RequestView) -> Result) -> Result {
         self.head.withUnsafeReadableBytes { raw in
-            // The head was complete before, with these limits.
+            // Parsing cannot fail: the head was already parsed with the same limits.
             _ = self.exchange.parser.parseRequest(raw, limits: self.headLimits)
             return body(self.exchange.view(raw))
         }
@@ -38,7 +38,7 @@ class SuspendedRequest: @unchecked Sendable {
         let (connection, now) = (exchange.connection, exchange.worker.now)
         exchange.extras?.suspension = nil
         exchange.worker.bufferedBytes -= self.bufferedBytes
-        // Other requests have used the budget meanwhile.
+        // Reset the worker's shared matching budget, which other requests have used in the meantime.
         exchange.worker.scanBudget.reset()
         let destination = self.withView { decide(exchange, $0.bytes) }
         exchange.start(destination, now: now)

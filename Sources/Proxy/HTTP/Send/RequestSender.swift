@@ -76,7 +76,7 @@ extension Exchange {
             self.attempt?.needsFlush = upstream.needsFlush
         }
         self.setDeadline(pool, now: now)
-        // The client's bytes may end the exchange.
+        // Processing the client's buffered input may end the exchange.
         self.connection.backendAttached()
         upstream.resumeReading()
     }
