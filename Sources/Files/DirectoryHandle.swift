@@ -66,7 +66,7 @@ struct DirectoryHandle: ~Copyable {
             guard descriptor < 0 else { return CInt(descriptor) }
             switch errno {
             case EINTR: continue
-            // Kernels before 5.12 do not know the flag.
+            // Kernels before 5.12 reject RESOLVE_CACHED with EINVAL.
             case EAGAIN where !mayBlock, EINVAL where !mayBlock: throw .wouldBlock
             // A concurrent rename interfered; retry.
             case EAGAIN: continue

@@ -12,7 +12,7 @@ extension StaticFileServer {
         if access(path, R_OK | X_OK) != 0 {
             let remedy =
                 errno == EACCES
-                ? "give the service user access to it and its parents, with chmod o+x or a group"
+                ? "give the service user access to the directory and its parents, with chmod o+x or a group"
                 : "create it, or correct the path"
             return [FileProblem("\(path): \(String(cString: strerror(errno))); \(remedy)", isWarning: true)]
         }

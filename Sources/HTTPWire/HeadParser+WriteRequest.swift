@@ -74,7 +74,7 @@ extension RequestRewrite {
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeRequest` writes for the last request.
     package func rewrittenRequestSizeMax(_ rewrite: RequestRewrite) -> Int {
-        // 480 covers the names, separators and numbers that may be added, and a trace's context: together less than 410.
+        // 480 bytes cover the added header names, separators, numbers and trace context, which total less than 410.
         let edited = rewrite.editsCookies ? headLength : 0
         // An edited Cookie header may gain a space after each semicolon.
         return headLength + edited + 2 * results.pointee.request.authority.count + 2 * rewrite.clientAddress.count

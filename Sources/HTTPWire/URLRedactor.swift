@@ -49,9 +49,9 @@ package enum URLRedactor {
     }
 }
 
-/// Reads the parameters of a query, those of queries within its values included.
+/// Reads query parameters, including those of URLs nested in parameter values.
 ///
-/// `next=%2Fa%3Ftoken%3Dx` has a parameter `token` whose characters are escaped once: it has depth 1.
+/// In `next=%2Fa%3Ftoken%3Dx`, the parameter `token` is percent-encoded once, so its depth is 1.
 private struct QueryParameterReader {
     private let text: UnsafeRawBufferPointer
     var position: Int

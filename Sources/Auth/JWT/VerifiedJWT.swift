@@ -106,7 +106,7 @@ package struct VerifiedJWT: Sendable, Equatable {
 
     package func claim(_ path: String) -> JWTValue? { claims[path] }
 
-    /// The token in a value of `ACMEAuthorization`; nil for another scheme.
+    /// The bearer token in an Authorization header value; nil for another scheme.
     package static func bearer(authorization value: some Collection<UInt8>) -> [UInt8]? {
         AuthorizationScheme.credentials(of: value, scheme: "bearer")
     }

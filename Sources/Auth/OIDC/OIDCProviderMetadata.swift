@@ -50,7 +50,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
         }
         guard issuer.utf8.elementsEqual(client.issuer.utf8) else {
             throw .unavailable(
-                "issuer mismatch: set issuer to the provider's \(TextSanitizer.sanitize(issuer, maxBytes: 200))"
+                "issuer mismatch: set 'issuer' to the provider's \(TextSanitizer.sanitize(issuer, maxBytes: 200))"
             )
         }
         func url(_ name: String) -> String? {

@@ -56,7 +56,9 @@ package struct PasswordHash: Sendable, Hashable {
         return text.utf8.count == 13 && text.utf8.allSatisfy { ApacheMD5Hash.alphabet.contains($0) }
     }
 
-    /// Whether a password has this hash; depending on the kind of hash this may take a second.
+    /// Whether a password matches this hash.
+    ///
+    /// Slow algorithms may take a second.
     package func matches(_ password: [UInt8]) -> Bool {
         // C functions would truncate the password at a NUL.
         guard !password.contains(0) else { return false }

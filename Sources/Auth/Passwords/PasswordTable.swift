@@ -95,7 +95,7 @@ package struct BasicCredentials: Sendable, Equatable {
     package let user: String
     package let password: [UInt8]
 
-    /// Parses an `ACMEAuthorization` value; nil if it is invalid or uses another scheme.
+    /// Parses an Authorization header value; nil if it is invalid or uses another scheme.
     package init?(authorization value: some Collection<UInt8>) {
         guard let text = AuthorizationScheme.credentials(of: value, scheme: "basic"), let bytes = Base64.decode(text),
             let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
@@ -110,7 +110,7 @@ package struct BasicCredentials: Sendable, Equatable {
     }
 }
 
-/// The scheme that begins a value of `ACMEAuthorization` (RFC 9110 section 11.4).
+/// The authentication scheme at the start of an Authorization header value (RFC 9110 section 11.4).
 enum AuthorizationScheme {
     /// The credentials after the lowercase `scheme`; nil if the value uses another scheme.
     static func credentials(of value: some Collection<UInt8>, scheme: String) -> [UInt8]? {

@@ -115,7 +115,7 @@ private struct StatusLine {
 
     private static let name: StaticString = "HTTP/"
 
-    /// Nil unless it is `HTTP/` DIGIT `.` DIGIT, whitespace and a status of three digits, which a reason may follow.
+    /// Parses `HTTP/` DIGIT `.` DIGIT, whitespace, a three-digit status and an optional reason; nil if malformed.
     init?(_ line: UnsafeRawBufferPointer) {
         guard line.count >= 12, Self.mayBegin(with: line[...]), ByteClass.isDigit(line[5]), line[6] == Octet.dot,
             ByteClass.isDigit(line[7]), ByteClass.isBlank(line[8])

@@ -4,7 +4,7 @@ import HTTPWire
 /// A sans-I/O HTTP/2 connection (RFC 9113): it consumes received bytes and produces events and output.
 ///
 /// libnghttp2 handles framing, HPACK (RFC 7541) and stream states. The owner feeds ``receive(_:now:)``, calls
-/// ``dispatchEvents()`` to notify stream delegates, and sends what ``produce(into:)`` writes. Confined to one event
+/// ``dispatchEvents()`` to notify stream delegates, and sends what ``writeOutput(into:)`` writes. Confined to one event
 /// loop.
 package final class HTTP2Session: MultiplexedSession {
     /// The scheme for requests without X-Forwarded-Proto.
@@ -53,12 +53,12 @@ package final class HTTP2Session: MultiplexedSession {
     package internal(set) var hasMoreOutput = false
     /// The part of the library's output that did not fit.
     private var overflow = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// Frames that are sent without the library's knowledge.
+    /// Serialized frames, such as GOAWAY, that bypass libnghttp2.
     private var injectedFrames: [UInt8] = []
     private var earlyResponseResets = EarlyResponseResets()
     private var pingCount = 0
 
-    /// Creates a session with its initial frames ready for ``produce(into:)``.
+    /// Creates a session with its initial frames ready for ``writeOutput(into:)``.
     ///
     /// `isSecure` means the connection uses TLS.
     package init(

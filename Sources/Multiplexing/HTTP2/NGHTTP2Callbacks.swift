@@ -12,8 +12,7 @@ enum NGHTTP2Callbacks {
         nghttp2_option_set_no_auto_window_update(options, 1)
         // Headers are validated during translation to HTTP/1.1, so that a malformed request gets a response.
         nghttp2_option_set_no_http_messaging(options, 1)
-        // Otherwise it retains as many closed streams as may be open, for priorities: 30 KiB per connection after a
-        // page load.
+        // Otherwise libnghttp2 retains closed streams for its priority tree: 30 KiB per connection after a page load.
         nghttp2_option_set_no_closed_streams(options, 1)
         // Enough for the largest heads that can be configured. The library counts a frame again for each read that ends within
         // the frame's header.

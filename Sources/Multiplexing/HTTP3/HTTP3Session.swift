@@ -4,7 +4,7 @@ import HTTPWire
 /// A sans-I/O HTTP/3 server connection (RFC 9114): it consumes datagrams and produces events and datagrams.
 ///
 /// The owner feeds ``receive(_:from:ecn:now:)``, calls ``handleTimeout(now:)`` at ``nextDeadline``, calls
-/// ``readComplete()`` to notify stream delegates, and sends what ``produce(into:now:)`` writes. Addresses are raw
+/// ``readComplete()`` to notify stream delegates, and sends what ``writeOutput(into:now:)`` writes. Addresses are raw
 /// socket addresses, and times are monotonic nanoseconds.
 package final class HTTP3Session: MultiplexedSession {
     package enum State {
@@ -30,11 +30,13 @@ package final class HTTP3Session: MultiplexedSession {
     package private(set) var isEstablished = false
     /// The connection's active IDs.
     package private(set) var ids: [ConnectionID] = []
-    /// Whether there is new output for ``produce(into:now:)``.
+    /// Whether there is new output for ``writeOutput(into:now:)``.
     package private(set) var hasOutput = false
     /// Kept for the TLS library during the handshake.
     private var identity: QUICIdentity?
-    /// The streams still referenced by the libraries, which may outlive their delegates.
+    /// The streams that the QUIC and HTTP/3 libraries still reference.
+    ///
+    /// They may outlive their delegates.
     private var libraryStreams: [Int64: HTTP3Stream] = [:]
     /// Streams whose head is buffered until it is clear whether a body follows.
     var streamsWithPendingHead: [HTTP3Stream] = []

@@ -21,7 +21,7 @@ struct OutboundHead {
     private(set) var isHead = false
     /// The requested protocol upgrade, if any.
     private(set) var upgradeRequest: UpgradeRequest?
-    /// The first entry of the table that is used.
+    /// The index of the first used entry in the header list.
     private(set) var firstHeader = 0
 
     // Collected while reading the headers.

@@ -16,7 +16,7 @@ final class OutboundHeaderList {
     /// The number of leading entries reserved for pseudo-headers.
     private var reserved = 0
 
-    /// Empties the table and reserves some entries at its beginning, which are filled later.
+    /// Empties the list and reserves leading entries for pseudo-headers, which are filled in later.
     func clear(reserving reservedCount: Int = 0) {
         self.reserved = reservedCount
         self.count = reservedCount

@@ -73,7 +73,7 @@ package struct QUICKeys: Sendable {
             self.relay = HMACSHA256(key: SymmetricKey(data: derive("relay")))
         }
 
-        /// Creates a connection ID that routes to a slot of a socket group.
+        /// Creates a connection ID that routes packets to the socket at index `slot` in a socket group.
         package func makeID(_ socketGroup: QUICSocketGroupID, slot: Int) -> ConnectionID {
             var block = socketGroup.bytes
             let used = block.count

@@ -20,7 +20,7 @@ package struct RelayedPacket: Equatable {
     private static let headSize = 1 + ConnectionID.size + 4 + addressesSize
     private static let macSize = 16
 
-    /// The port and the slot at which the client's packets arrive.
+    /// The port and index of the socket at which the client's packets arrive.
     package var ingress: (port: UInt16, slot: Int)
     package var ecn: UInt8
     /// The client and local addresses, ``addressesSize`` bytes in total.
@@ -46,7 +46,7 @@ package struct RelayedPacket: Equatable {
         self.packet = Array(bytes[Self.headSize...])
     }
 
-    /// The datagram for a slot of the other host.
+    /// Serializes the datagram for the other host's socket at index `slot`.
     package func datagram(_ kind: ConnectionID.Kind, slot: Int, keys: QUICKeys) -> [UInt8] {
         var bytes: [UInt8] = [0x40]
         ConnectionID(kind, block: [UInt8](repeating: 0, count: 16), slot: slot).withBytes { bytes += $0 }

@@ -46,12 +46,12 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
         case .malformedMethod: "the method is not a token"
         case .malformedPath: "the path is malformed"
         case .malformedStatus: "invalid :status (must be 100 to 999, except 101)"
-        case .unknownScheme: "an unknown scheme"
+        case .unknownScheme: ":scheme must be http or https"
         case .connectionSpecificHeader: "connection-specific header"
         case .differingHosts: ":authority and Host differ"
         case .malformedLength: "Content-Length is invalid, duplicated, or does not match the body"
         case .unfinishedTrailers: "trailers without END_STREAM"
-        case .sectionInTunnel: "a header section in a tunnel"
+        case .sectionInTunnel: "unexpected header section in a tunnel"
         case .connectUnsupported: "CONNECT is not supported"
         }
     }

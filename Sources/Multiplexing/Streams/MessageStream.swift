@@ -247,7 +247,7 @@ package class MessageStream {
 struct StreamReceiveWindow {
     /// The initial window size (RFC 9113 section 6.9.2).
     static let initialSize = 65_535
-    /// The window of a body that is being forwarded: 5 MB a second at a round trip of 50 ms.
+    /// The enlarged window size, which allows 5 MB/s at a round-trip time of 50 ms.
     static let fullSize = 262_144
 
     /// The bytes forwarded, counted until they reach `initialSize`.

@@ -2,7 +2,7 @@ package import ApusConfiguration
 
 /// The compiled retry settings of a pool or route.
 package final class RetryPolicy: Sendable {
-    /// The rules for the state machine.
+    /// The conditions under which a failed attempt is retried.
     package let rules: RetryRules
     /// Nanoseconds to wait for a response to start when another attempt is possible; nil for no limit.
     package let perTryTimeout: UInt64?

@@ -2,7 +2,7 @@ package import ApusConfiguration
 
 /// Compiles route templates and settings once for all routes that differ only in hosts, path and pool.
 ///
-/// The thousands of routes that a source may generate typically share a few variants.
+/// A configuration source such as Kubernetes may generate thousands of routes that share a few variants.
 package struct RouteSettingsCache {
     typealias Prepared = (templates: RouteTemplates?, settings: RouteSettings)
 

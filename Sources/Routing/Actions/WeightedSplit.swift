@@ -2,9 +2,9 @@ package import ApusConfiguration
 
 /// Splits requests between pools in proportion to their weights.
 package struct WeightedSplit: Sendable {
-    /// The shares with a positive weight.
+    /// The targets with a positive weight.
     private let shares: [Route.WeightedTarget]
-    /// The cumulative weight at each share.
+    /// The cumulative weight at each target.
     private let cumulativeWeights: [UInt64]
     /// The request attribute hashed to choose a pool; ``HashKeySource/none`` chooses at random.
     package let key: HashKeySource
@@ -17,9 +17,9 @@ package struct WeightedSplit: Sendable {
         self.key = key.map(HashKeySource.init) ?? .none
     }
 
-    /// Maps a uniformly distributed number to a share; nil if all weights are 0.
+    /// Maps a uniformly distributed number to a target; nil if all weights are 0.
     ///
-    /// Shares occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
+    /// Targets occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
     package func share(for number: UInt64) -> Route.WeightedTarget? {
         guard let total = self.cumulativeWeights.last else { return nil }
         let point = number.multipliedFullWidth(by: total).high

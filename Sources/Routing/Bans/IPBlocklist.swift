@@ -61,7 +61,7 @@ package final class IPBlocklist: Sendable {
             throw LoadError(message: "cannot be read: \(error.text)")
         }
         guard bytes.count <= BanList.maxSize else {
-            throw LoadError(message: "is larger than \(BanList.maxSize >> 20) MiB; split it")
+            throw LoadError(message: "is larger than \(BanList.maxSize >> 20) MiB; split it into several lists")
         }
         try self.read(bytes)
     }

@@ -32,9 +32,9 @@ struct OffenseCounts {
         /// Offense counts by time, oldest first.
         var buckets: [(time: UInt64, count: Int)] = []
         var window: UInt64 = 0
-        /// Set once the client offends on this node.
+        /// The rule, set once the client offends on this node.
         ///
-        /// Only such nodes ban it, so that not every node sends the same ban.
+        /// Only nodes that saw an offense create the ban, which avoids duplicates from every node.
         var rule: CompiledBanRule?
 
         var sum: Int { self.buckets.reduce(0) { $0 + $1.count } }

@@ -73,16 +73,16 @@ package enum DefaultErrorPage {
     /// The title and advice shown for a status.
     private static func wording(for status: Int) -> (title: String, advice: String) {
         switch status {
-        case 401: ("You need to sign in", "This page is only for people who have an account here.")
-        case 403: ("You may not see this page", "If you should be able to, ask whoever runs this site.")
-        case 404, 410: ("There is no such page", "Check the address for typing errors, or start from the home page.")
-        case 408: ("That took too long", "Your request did not arrive in time. Please try again.")
-        case 413: ("That is too large", "The site does not accept this much at once.")
+        case 401: ("You need to sign in", "This page requires an account.")
+        case 403: ("You may not see this page", "If you need access, contact the site administrator.")
+        case 404, 410: ("Page not found", "Check the address for typing errors, or start from the home page.")
+        case 408: ("The request timed out", "Your request did not arrive in time. Please try again.")
+        case 413: ("The request is too large", "The data you sent exceeds the size limit of this site.")
         case 414, 431: ("The request is too long", "Deleting the cookies of this site in your browser may help.")
         case 429: ("Too many requests", "Please wait a moment before you try again.")
-        case 400..<500: ("This did not work", "The site could not make sense of the request.")
+        case 400..<500: ("Invalid request", "The site could not process the request.")
         case 502...504: ("The site is not available right now", "Please try again in a few minutes.")
-        default: ("Something went wrong", "The fault is with the site, not with you. Please try again later.")
+        default: ("Something went wrong", "The site had an internal error. Please try again later.")
         }
     }
 

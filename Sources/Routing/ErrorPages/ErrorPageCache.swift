@@ -33,7 +33,7 @@ package final class ErrorPageCache: Sendable {
             throw ErrorPageLoadError("\(path): cannot be read: \(error.text)")
         }
         guard bytes.count <= self.sizeMax else {
-            throw ErrorPageLoadError("\(path): is larger than 1 MiB; make it smaller")
+            throw ErrorPageLoadError("\(path): is larger than 1 MiB; reduce the size of the error page")
         }
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw ErrorPageLoadError("\(path): is not valid UTF-8; save it as UTF-8")

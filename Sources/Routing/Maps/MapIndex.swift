@@ -81,7 +81,7 @@ struct MapIndex: Sendable {
         do {
             return try RegularExpression(String(decoding: entry.key, as: UTF8.self), isUnanchored: true)
         } catch {
-            throw MapError("is not a valid regex (PCRE2): \(error); correct it", in: entry)
+            throw MapError("is not a valid regex (PCRE2): \(error); correct the pattern", in: entry)
         }
     }
 

@@ -80,7 +80,7 @@ package final class MapTable: Sendable {
             throw MapError("\(path): cannot be read: \(error.text)")
         }
         guard content.bytes.count <= self.sizeMax else {
-            throw MapError("\(path): is larger than \(self.sizeMax >> 20) MiB; split it")
+            throw MapError("\(path): is larger than \(self.sizeMax >> 20) MiB; split it into several map files")
         }
         do throws(MapError) {
             let entries = try MapFileParser.entries(of: content.bytes)

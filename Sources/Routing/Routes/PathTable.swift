@@ -3,7 +3,7 @@
 /// Exact paths and prefixes are looked up by hash, so a thousand routes cost the same as ten. Only regex routes and
 /// routes without a path are tried sequentially.
 struct PathTable: Sendable {
-    /// Route list indices, by path.
+    /// Maps paths to their candidate route lists in ``RouteIndexLists``.
     final class Paths: Sendable {
         let exact: ByteStringTable
         /// The lists by prefix, without the trailing slash.

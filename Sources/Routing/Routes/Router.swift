@@ -9,7 +9,9 @@ package final class Router: Sendable {
     ///
     /// The first holds the routes from the configuration file.
     package let groups: [CompiledRouteGroup]
-    /// The ordered group indices of each bucket (see `RouteGroup`); empty without added routes.
+    /// For each host bucket (see `RouteGroup`), the indices of its groups in match order.
+    ///
+    /// Empty if no routes were added at run time.
     private let buckets: [[Int]]
     /// Whether any route changes response headers.
     package let modifiesResponses: Bool
