@@ -13,7 +13,8 @@ package struct Boxed<Value> {
         init(_ value: Value) { self.value = value }
     }
 
-    /// Spelled `Optional`, here and in the box: with `?` Swift adds a default value, which costs other modules a call.
+    /// Written as `Optional` here and in `Box`: with `?`, Swift adds an initializer expression that other modules must
+    /// call.
     @usableFromInline
     var box: Optional<Box>
 

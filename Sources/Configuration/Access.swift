@@ -101,7 +101,7 @@ extension Route {
         package var leeway: Duration
         /// The cookie that carries the token; nil uses `Authorization: Bearer`.
         package var cookie: String?
-        /// The query parameter to fall back to if the request has no other token.
+        /// The query parameter that carries the token if the request has no other token.
         package var parameter: String?
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine]

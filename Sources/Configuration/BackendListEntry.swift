@@ -1,6 +1,6 @@
 /// An entry of an external backend list; unset values come from the pool entry that references the list.
 package struct BackendListEntry: Sendable, Equatable {
-    /// The address as written unless `name` says otherwise.
+    /// The `name` key; defaults to the address as written.
     package var name: String
     package var address: Endpoint
     package var weight: Int?

@@ -10,7 +10,7 @@ package struct BanRule: Sendable, Equatable {
     ///
     /// Default 10, or 1 if only ``paths`` are counted.
     package var count = 10
-    /// `within`, 1 s to 24 h.
+    /// `within`: the period over which offenses are counted, 1 s to 24 h.
     package var window = Duration.seconds(600)
     /// `for`: how long the first ban lasts; each further one lasts twice as long as the one before.
     package var duration = Duration.seconds(600)

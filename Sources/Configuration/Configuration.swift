@@ -7,7 +7,9 @@ package struct Configuration: Sendable, Equatable {
     package var node: NodeSettings
     /// How this node finds the others; nil for a single node, when the file has no `cluster` section.
     package var cluster: Cluster?
-    /// Listeners in the file's order; empty only before a first rollout, and no two with one address (but for port 0).
+    /// Listeners in file order; empty only before the first rollout.
+    ///
+    /// Addresses are unique, except those with port 0.
     package var listeners: [Listener]
     /// The file's pools in order, followed by those from dynamic sources.
     package var pools: ChunkedList<Pool>

@@ -6,12 +6,12 @@ extension Configuration {
 }
 
 extension Configuration.NodeSettings {
-    /// Named after the host, in no zone, an event loop for each core.
+    /// Uses the host name, no zone and one event loop per core.
     package static let defaults = Self(name: nil, threads: nil, stateDirectory: "/var/lib/apus")
 }
 
 extension Configuration.Cluster {
-    /// Defaults for all keys but security, which the file must choose; `insecure` until it has.
+    /// The cluster defaults; `insecure` is a placeholder, because the file must choose the security mode.
     static let defaults = Self(
         name: "apus",
         address: .ip("0.0.0.0", port: 7946),

@@ -109,7 +109,7 @@ package struct Listener: Sendable, Equatable {
         ///
         /// Default 30 s.
         package var body: Duration
-        /// Between two requests of one connection, and for one write to make progress.
+        /// The maximum time between two requests on a connection, and for a write to make progress.
         ///
         /// Default 60 s.
         package var idle: Duration

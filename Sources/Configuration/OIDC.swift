@@ -47,7 +47,7 @@ extension Listener {
 }
 
 extension Route.Host {
-    /// Whether some name matches both.
+    /// Whether some host name matches both patterns.
     func overlaps(_ other: Self) -> Bool {
         switch (self, other) {
         case (.exact, .exact): self == other

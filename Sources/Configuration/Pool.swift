@@ -21,7 +21,7 @@ package struct Pool: Sendable, Equatable {
     @inlinable
     @inline(__always)
     package subscript<Value>(dynamicMember path: WritableKeyPath<Options, Value>) -> Value {
-        // Straight from the box: a getter in between would copy all options.
+        // Read directly from the box, since an intermediate getter would copy all options.
         get { options.box.value[keyPath: path] }
         _modify { yield &options.value[keyPath: path] }
     }
@@ -43,9 +43,9 @@ package struct Pool: Sendable, Equatable {
         ///
         /// On by default: a backend that fails should not wait for its next check, and a pool may have no check at all.
         @Boxed package var passiveHealth: PassiveHealth? = .defaults
-        /// Idle connections kept for each event loop and backend; 0 closes after each exchange.
+        /// The number of idle connections pooled per event loop and backend; 0 disables keep-alive.
         ///
-        /// Default 32: nginx's documented start; enough for some thousand requests a second at 10 ms each.
+        /// Default 32, as nginx's documentation suggests; enough for a few thousand requests per second at 10 ms each.
         package var keepalive = 32
         package var timeouts = Timeouts.defaults
         /// Requests that wait while every usable backend is at `max_connections`.
@@ -156,7 +156,7 @@ package struct Pool: Sendable, Equatable {
 
     /// Which addresses of a host name receive traffic.
     package enum AddressSelection: String, Sendable, CaseIterable {
-        /// One at a time, and the next when it fails.
+        /// Uses one address at a time and fails over to the next.
         case one
         /// All addresses of one family, each as a separate backend.
         case all
@@ -178,7 +178,7 @@ package struct Pool: Sendable, Equatable {
         }
     }
 
-    /// The ramp of a backend that comes (back) up.
+    /// The traffic ramp-up for a new or recovered backend.
     package struct SlowStart: Sendable, Equatable {
         /// The time to ramp from 10 % to the full share, 1 s to 1 h.
         ///
@@ -188,7 +188,7 @@ package struct Pool: Sendable, Equatable {
 
     /// Backend timeouts.
     package struct Timeouts: Sendable, Equatable {
-        /// To establish a connection; default 2 s.
+        /// The timeout for establishing a connection; default 2 s.
         package var connect: Duration
         /// From the end of the request to the head of the final response; default 30 s.
         package var response: Duration
@@ -208,7 +208,7 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 1,024.
         package var limit: Int
-        /// Longest wait, then 503.
+        /// The maximum time in the queue, after which a request gets 503.
         ///
         /// Default 5 s.
         package var timeout: Duration
@@ -229,7 +229,7 @@ package struct HealthCheck: Sendable, Equatable {
     ///
     /// A different port is treated as a separate server and checked without the pool's TLS and PROXY header.
     package var port: Int?
-    /// Between two checks of one backend; jittered by 10 %.
+    /// The time between two checks of a backend, with 10 % jitter.
     ///
     /// Default 5 s.
     package var interval: Duration
@@ -308,11 +308,11 @@ package struct PassiveHealth: Sendable, Equatable {
     ///
     /// Default 1 min: a user who reloads a broken page must not eject its backend.
     package var window: Duration
-    /// First ejection; the n-th lasts n times as long.
+    /// The duration of the first ejection; the n-th lasts n times as long.
     ///
     /// Default 10 s.
     package var baseEjection: Duration
-    /// Longest ejection.
+    /// The maximum ejection duration.
     ///
     /// Default 5 min.
     package var maxEjection: Duration

@@ -6,7 +6,7 @@
 package struct RateLimit: Sendable, Equatable {
     /// The sustained number of requests, `connections` or `sessions` per ``period``, 1 to 1,000,000.
     package var requests: Int
-    /// `per`, 1 s to 24 h.
+    /// `per`: the period that ``requests`` applies to, 1 s to 24 h.
     ///
     /// Default 1 s.
     package var period: Duration

@@ -18,12 +18,12 @@ extension Configuration {
 
         /// How long stale backends stay in use, by type of lookup failure.
         package struct Hold: Sendable, Equatable {
-            /// While name servers answer that the name has no records.
+            /// The hold time while name servers report that the name has no records.
             ///
-            /// Default 1 min: a service that is recreated has no records for some seconds, but its old addresses may soon be
-            /// others'.
+            /// Default 1 min: a recreated service has no records for a few seconds, but its old addresses may soon be
+            /// reassigned.
             package var empty = Duration.seconds(60)
-            /// While no name server answers.
+            /// The hold time while no name server responds.
             ///
             /// Default 1 d: healthy backends should not be removed because a name server is down.
             package var failed = Duration.seconds(86_400)

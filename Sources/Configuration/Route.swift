@@ -16,7 +16,7 @@ package struct Route: Sendable, Equatable {
     @inlinable
     @inline(__always)
     package subscript<Value>(dynamicMember path: WritableKeyPath<Options, Value>) -> Value {
-        // Straight from the box: a getter in between would copy all options.
+        // Read directly from the box, since an intermediate getter would copy all options.
         get { options.box.value[keyPath: path] }
         _modify { yield &options.value[keyPath: path] }
     }

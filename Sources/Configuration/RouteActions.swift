@@ -61,7 +61,7 @@ extension Route {
     /// The `rewrite` of a route: changes to the URL sent to the backend.
     package struct Rewrite: Sendable, Equatable {
         package var path: PathChange?
-        /// Nil keeps the client's.
+        /// Nil keeps the client's query.
         package var query: QueryChange?
         /// The Host header, with an optional port; nil keeps the client's.
         package var host: String?
@@ -80,7 +80,7 @@ extension Route {
         package var path: PathChange?
         /// Whether the query is left out.
         package var stripsQuery = false
-        /// Nil keeps the client's.
+        /// Nil keeps the client's query.
         package var query: QueryChange?
     }
 
@@ -107,7 +107,7 @@ extension Route {
         package var set: [HeaderLine] = []
         /// Headers appended after the existing ones.
         package var add: [HeaderLine] = []
-        /// Names in lower case.
+        /// The lowercase names of the headers to remove.
         package var remove: [String] = []
 
         package var isEmpty: Bool { self.set.isEmpty && self.add.isEmpty && self.remove.isEmpty }

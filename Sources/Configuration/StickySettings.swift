@@ -5,16 +5,16 @@ package struct StickySettings: Sendable, Equatable {
     ///
     /// nil, the default: the cluster's key, or for a single node one that it makes in `node.state_directory`.
     package var keyFile: String?
-    /// How long clients stay with a backend that an operator drains; 0 to 24 h.
+    /// How long sticky clients stay with a backend that an operator drains; 0 to 24 h.
     ///
-    /// Default 5 min: a session in use goes on for a while, and a drain comes to its end.
+    /// Default 5 min, which lets active sessions continue for a while but bounds the drain.
     package var drainDeadline: Duration
 
     /// The cookie that identifies a client's backend.
     package enum Kind: Sendable, Equatable {
         /// A cookie set by Apus.
         case cookie(Cookie)
-        /// The application's cookie of this name, whose value gets a tag.
+        /// The application's cookie of this name; Apus tags its value to identify the backend.
         case appCookie(String)
     }
 

@@ -16,7 +16,7 @@ package enum EphemeralSeal {
         /// The key that is sent to the other side.
         package let publicKey: [UInt8]
 
-        /// An offer; nil unless `secret` has ``EphemeralSeal/keySize`` bytes, which must be random and used once.
+        /// Creates a key pair from a random, single-use `secret`; nil unless it has ``EphemeralSeal/keySize`` bytes.
         package init?(secret: [UInt8]) {
             guard secret.count == keySize else { return nil }
             self.secret = secret

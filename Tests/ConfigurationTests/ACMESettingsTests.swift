@@ -113,6 +113,6 @@ import Testing
             listeners: {web: {address: "127.0.0.1:443", tls: {auto: [a.example]}, pool: main}}
             pools: {main: {backends: ["127.0.0.1:8000"]}}
             """
-        #expect(failures(of: text).joined().contains("needs the section certificates"))
+        #expect(failures(of: text).joined().contains("requires a 'certificates' section"))
     }
 }

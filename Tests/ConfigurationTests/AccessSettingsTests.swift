@@ -74,7 +74,7 @@ struct AccessSettingsTests {
         arguments: [
             ("auth_basic: /a", "did you mean \"basic_auth\"?"),
             ("basic_auth: users", "must be the absolute path of an htpasswd file"),
-            ("basic_auth: {realm: a}", "needs either users_file"),
+            ("basic_auth: {realm: a}", "needs either 'users_file'"),
             ("basic_auth: {users_file: /a, user_header: Host}", "host cannot be changed here"),
             ("basic_auth: /a, jwt: {jwks_file: /b}", "basic_auth and jwt exclude each other; keep one"),
             ("forward_auth: {path: /}", "required key is missing; the pool of the auth service"),
@@ -90,7 +90,7 @@ struct AccessSettingsTests {
             ("jwt: {jwks_file: /a, query: \"\"}", "must be the name of a parameter"),
             ("cors: {methods: GET}", "required key is missing; the allowed origins"),
             ("cors: {origins: a.example}", "must be an origin such as"),
-            ("cors: {origins: \"https://a.example/\"}", "an origin has no path"),
+            ("cors: {origins: \"https://a.example/\"}", "an origin must not have a path"),
             ("cors: {origins: \"https://*a.example\"}", "* is allowed only as the first label"),
             ("cors: {origins: \"*\", credentials: true}", "would let any website send requests"),
             ("cors: {origins: [\"*\", \"https://a.example\"]}", "leave the others out"),
@@ -104,7 +104,7 @@ struct AccessSettingsTests {
     @Test("settings without effect are reported")
     func noEffect() {
         let redirect = failures(of: Sample.routes("- {redirect: {scheme: https}, basic_auth: /a}"))
-        #expect(redirect.count == 1 && redirect[0].contains("has no effect with redirect"))
+        #expect(redirect.count == 1 && redirect[0].contains("redirects are not authenticated"))
         for kind in ["tcp", "udp"] {
             #expect(failures(of: Sample.listener("protocol: \(kind)", "basic_auth: /a")).count == 1)
         }

@@ -76,7 +76,7 @@ struct AdminTests {
             found.first?.hasSuffix(
                 "admin.address[1]: anyone who can reach \(address) may drain backends; set "
                     + "token_file to require a token, or "
-                    + "commands: socket to reject commands over TCP"
+                    + "'commands: socket' to reject commands over TCP"
             ) == true
         )
         #expect(try warnings("admin: {address: \"\(address)\", token_file: /t}") == [])

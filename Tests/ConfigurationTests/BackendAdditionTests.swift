@@ -27,7 +27,7 @@ struct BackendAdditionTests {
             ("10.0.0.7", "a host and a port are needed, such as 10.0.1.10:8000"),
             ("http://10.0.0.7:80", "leave the scheme and the path out"), ("10.0.0.7:0", "the port must be 1 to 65535"),
             ("/run/app.sock", "write unix:PATH for a Unix socket"),
-            (Self.longName + ":65535", "an address has at most 255 bytes"),
+            (Self.longName + ":65535", "an address must be at most 255 bytes"),
         ]
     )
     func bad(text: String, remedy: String) {

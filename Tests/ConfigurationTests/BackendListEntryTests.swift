@@ -83,7 +83,7 @@ struct BackendListEntryTests {
                 "# none\n",
                 "1:1: error: is empty; write a list of backends, such as [\"10.0.1.10:8000\"], or [] for none"
             ),
-            ("backends:\n- a:1\n", "1:1: error: must be the list itself; leave out the key backends"),
+            ("backends:\n- a:1\n", "1:1: error: must be the list itself; remove the 'backends' key"),
             ("a:1\n", "1:1: error: must be a list of backends, such as [\"10.0.1.10:8000\"], got \"a:1\""),
             ("- a:1\n- {address: \"b:1\", weight: 300}\n", "2:28: error: [1].weight: must be 0 to 256, got 300"),
             (

@@ -111,7 +111,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.backends("backends: {srv: x, name: y}"),
             "7:30",
-            "pools.api.backends.name: a list names its own backends; remove it"
+            "pools.api.backends.name: does not apply to an external backend list; remove it"
         ),
         ErrorCase(
             Sample.backends("backends: {srv: \"x:80\"}"),

@@ -65,6 +65,6 @@ import Testing
         #expect(configuration.pools == [])
         #expect(failures(of: yaml + "docker: {listener: wep}\n").count == 1)
         let other = "listeners: {web: {address: '0.0.0.0:80'}, b: {address: '0.0.0.0:81'}}\ndocker: {listener: web}\n"
-        #expect(failures(of: other).contains { $0.contains("listeners.b: needs pool, or routes that name pools") })
+        #expect(failures(of: other).contains { $0.contains("listeners.b: must have either 'pool' or 'routes'") })
     }
 }

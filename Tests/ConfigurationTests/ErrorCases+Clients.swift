@@ -11,8 +11,8 @@ extension ErrorMessageTests {
             Sample.listener("trusted_headers: x-real-ip"),
             "8:21",
             """
-            listeners.web.trusted_headers: has no effect without trusted_proxies, since only their headers are trusted; \
-            add them
+            listeners.web.trusted_headers: has no effect without trusted_proxies; list the proxies that send \
+            these headers there
             """
         ),
         ErrorCase(
@@ -75,12 +75,12 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("protocol: h2", "send_proxy: v1"),
             "9:17",
-            "pools.api.send_proxy: an h2 connection serves many clients; remove one of them"
+            "pools.api.send_proxy: an h2 connection serves many clients; remove 'send_proxy'"
         ),
         ErrorCase(
             Sample.pool("concurrent_streams: 5"),
             "8:25",
-            "pools.api.concurrent_streams: only protocol: h2 has streams; remove it or add that"
+            "pools.api.concurrent_streams: applies only to HTTP/2; remove it or set 'protocol: h2'"
         ),
     ]
 
@@ -89,7 +89,7 @@ extension ErrorMessageTests {
             Sample.pool("sticky: {}"),
             "8:13",
             """
-            pools.api.sticky: needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the \
+            pools.api.sticky: needs 'cookie', such as {cookie: {ttl: 1h}}, or app_cookie with the \
             application's cookie name
             """
         ),
@@ -157,7 +157,8 @@ extension ErrorMessageTests {
             ).replacing("[10.0.0.1:8000]", with: "[10.0.0.1:8000]\n    sticky: {cookie: {}}"),
             "6:3",
             """
-            pools.api.sticky: a cluster without a key needs a key_file here, the same on every node, made by apus keygen
+            pools.api.sticky: requires 'key_file' in an insecure cluster; run 'apus keygen' and copy the key to \
+            all nodes
             """
         ),
     ]

@@ -20,16 +20,14 @@ extension ErrorMessageTests {
             Sample.root("cluster: {}"),
             "8:10",
             """
-            cluster.key_file: required key is missing; make one with apus keygen, or write insecure: true to run \
-            without
+            cluster.key_file: required key is missing; create a key with 'apus keygen', or set 'insecure: true'
             """
         ),
         ErrorCase(
             Sample.root("cluster: {insecure: false}"),
             "8:10",
             """
-            cluster.key_file: required key is missing; make one with apus keygen, or write insecure: true to run \
-            without
+            cluster.key_file: required key is missing; create a key with 'apus keygen', or set 'insecure: true'
             """
         ),
         ErrorCase(
@@ -86,7 +84,7 @@ extension ErrorMessageTests {
             Sample.root("cluster: {insecure: true, address: lb-1:7946}"),
             "8:36",
             """
-            cluster.address: must be an IP address with a port, got "lb-1:7946"; names are not looked up here; \
+            cluster.address: must be an IP address with a port, got "lb-1:7946"; host names are not resolved here; \
             write an IP address
             """
         ),

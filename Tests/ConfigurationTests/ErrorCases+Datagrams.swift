@@ -63,7 +63,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {send: a}"),
             "8:26",
-            "pools.api.health_check.send: applies only to checks of type tcp and udp; remove it or add the type"
+            "pools.api.health_check.send: applies only to checks of type tcp and udp; remove it or change 'type'"
         ),
         ErrorCase(
             Sample.pool("health_check: {type: udp, send: {hex: 0a1}}"),

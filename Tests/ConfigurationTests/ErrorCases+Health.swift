@@ -3,7 +3,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {type: grpc}"),
             "8:19",
-            "pools.api.health_check: gRPC needs protocol: h2; add it to the pool"
+            "pools.api.health_check: gRPC checks require 'protocol: h2' on the pool"
         ),
         ErrorCase(
             Sample.pool("health_check: {service: shop.Orders}"),
@@ -18,14 +18,14 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {type: tcp, path: /}"),
             "8:37",
-            "pools.api.health_check.path: applies only to checks of type http; remove it or the type"
+            "pools.api.health_check.path: applies only to checks of type http; remove it or change 'type'"
         ),
         ErrorCase(
             Sample.pool("health_check: {path: health}"),
             "8:26",
             """
-            pools.api.health_check.path: must be a path such as /health, got health; it begins with / and has no\
-             spaces and no #
+            pools.api.health_check.path: must be a path such as /health, got health; it must begin with / and \
+            contain no spaces or #
             """
         ),
         ErrorCase(
@@ -67,12 +67,12 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {type: tcp, headers: {a: b}}"),
             "8:40",
-            "pools.api.health_check.headers: applies only to checks of type http; remove it or the type"
+            "pools.api.health_check.headers: applies only to checks of type http; remove it or change 'type'"
         ),
         ErrorCase(
             Sample.pool("health_check: {headers: {Host: a}}"),
             "8:30",
-            "pools.api.health_check.headers.Host: host cannot be set in headers; use the host key"
+            "pools.api.health_check.headers.Host: host cannot be set in 'headers'; use the 'host' key"
         ),
         ErrorCase(
             Sample.pool("health_check: {headers: {Content-Length: 5}}"),
@@ -93,7 +93,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {method: HEAD, expect: ok}"),
             "8:42",
-            "pools.api.health_check.expect: a response to HEAD has no body; remove it or the method"
+            "pools.api.health_check.expect: a response to HEAD has no body; remove it or change 'method'"
         ),
         ErrorCase(
             Sample.pool("health_check: {expect: {regex: (}}"),

@@ -23,7 +23,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pools + "listeners:\n  web:\n    address: 0.0.0.0:8080\n",
             "6:5",
-            "listeners.web: needs pool, or routes that name pools"
+            "listeners.web: must have either 'pool' or 'routes'"
         ),
         ErrorCase(
             Sample.pools + "listeners:\n  web:\n    pool: api\n",
@@ -123,8 +123,8 @@ extension ErrorMessageTests {
             Sample.address("localhost:8080"),
             "6:14",
             """
-            listeners.web.address: must be an IP address with a port, or unix:PATH, got "localhost:8080"; names \
-            are not looked up here; write an IP address
+            listeners.web.address: must be an IP address with a port, or unix:PATH, got "localhost:8080"; host \
+            names are not resolved here; write an IP address
             """
         ),
         ErrorCase(
@@ -155,8 +155,8 @@ extension ErrorMessageTests {
             Sample.address("10.0.0.256:80"),
             "6:14",
             """
-            listeners.web.address: must be an IP address with a port, or unix:PATH, got "10.0.0.256:80"; an IPv4\
-             address is four numbers 0 to 255 without leading zeros
+            listeners.web.address: must be an IP address with a port, or unix:PATH, got "10.0.0.256:80"; an \
+            IPv4 address must be four numbers 0 to 255 without leading zeros
             """
         ),
         ErrorCase(
@@ -164,7 +164,7 @@ extension ErrorMessageTests {
             "6:14",
             """
             listeners.web.address: must be an IP address with a port, or unix:PATH, got "10.0.0.01:80"; an IPv4 \
-            address is four numbers 0 to 255 without leading zeros
+            address must be four numbers 0 to 255 without leading zeros
             """
         ),
         ErrorCase(
@@ -228,8 +228,8 @@ extension ErrorMessageTests {
             "6:14",
             """
             listeners.web.address: must be an IP address with a port, or unix:PATH, got \
-            "unix:/aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa..."; the path of a Unix socket has\
-             at most 107 bytes
+            "unix:/aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa..."; the path of a Unix socket \
+            must be at most 107 bytes
             """
         ),
         ErrorCase(

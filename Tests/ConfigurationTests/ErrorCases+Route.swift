@@ -14,8 +14,8 @@ extension ErrorMessageTests {
             Sample.routes("- match: {}"),
             "8:9",
             """
-            listeners.web.routes[0].pool: required key is missing; the route's target, unless it has pools, \
-            redirect, respond or files
+            listeners.web.routes[0].pool: required key is missing; the route's target, unless it has 'pools', \
+            'redirect', 'respond' or 'files'
             """
         ),
         ErrorCase(
@@ -90,7 +90,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.routes("- {match: {path: a}, pool: api}"),
             "8:24",
-            "listeners.web.routes[0].match.path: must be a path such as /v1, got a; a path begins with /"
+            "listeners.web.routes[0].match.path: must be a path such as /v1, got a; a path must begin with /"
         ),
         ErrorCase(
             Sample.routes("- {match: {path: /a?b=1}, pool: api}"),
@@ -174,7 +174,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.routes("- {match: {headers: {a: b, A: c}}, pool: api}"),
             "8:34",
-            "listeners.web.routes[0].match.headers.A: the name is given twice, in another case; keep one"
+            "listeners.web.routes[0].match.headers.A: the name is given twice, ignoring case; keep one"
         ),
         ErrorCase(
             Sample.routes("- {match: {headers: [a]}, pool: api}"),
@@ -256,7 +256,7 @@ extension ErrorMessageTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            "*"; leave host out to match every host
+            "*"; omit 'host' to match every host
             """
         ),
         ErrorCase(
@@ -304,7 +304,7 @@ extension ErrorMessageTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            a..b; a name has labels of letters, digits and -
+            a..b; use only letters, digits, '-' and '.'
             """
         ),
         ErrorCase(

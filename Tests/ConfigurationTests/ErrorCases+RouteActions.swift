@@ -23,7 +23,7 @@ extension ErrorMessageTests {
             ".pools[0].pool: pool and status exclude each other; keep one"
         ),
         errorCase("- {pools: [{pool: api}, {pool: api}]}", 38, ".pools[1].pool: api is listed twice; add the weights"),
-        errorCase("- {pool: api, split_key: path}", 32, ".split_key: has no effect without pools; remove it"),
+        errorCase("- {pool: api, split_key: path}", 32, ".split_key: has no effect without 'pools'; remove it"),
         errorCase(
             "- redirect: {}",
             19,
@@ -39,15 +39,14 @@ extension ErrorMessageTests {
             #"- redirect: {host: "a.example:80"}"#,
             26,
             """
-            .redirect.host: must be a host such as www.example.com, got "a.example:80"; write the port under port
+            .redirect.host: must be a host such as www.example.com, got "a.example:80"; set the port with the 'port' key
             """
         ),
         errorCase(
             "- redirect: {path_prefix: /a}",
             33,
             """
-            .redirect.path_prefix: replaces what match.path_prefix matched, which the route lacks; add that, or use \
-            path
+            .redirect.path_prefix: requires 'match.path_prefix' as the prefix to replace; add that key, or use 'path'
             """
         ),
         errorCase(
@@ -110,8 +109,7 @@ extension ErrorMessageTests {
             "- {pool: api, request_headers: {set: {a: b}, remove: [A]}}",
             61,
             """
-            .request_headers.remove[0]: is set or added as well; set already replaces existing headers, so omit it \
-            here
+            .request_headers.remove[0]: is also in 'set' or 'add'; omit it here, since 'set' replaces existing headers
             """
         ),
         errorCase(
@@ -122,13 +120,14 @@ extension ErrorMessageTests {
         errorCase(
             "- {pool: api, response_headers: {}}",
             39,
-            ".response_headers: changes nothing; give it set, add or remove, or delete it"
+            ".response_headers: changes nothing; specify 'set', 'add' or 'remove'"
         ),
         errorCase(
             "- {pool: api, rewrite: {host: a:b}}",
             37,
             """
-            .rewrite.host: must be a host such as app.internal or app.internal:8080, got "a:b"; a port is 1 to 65535
+            .rewrite.host: must be a host such as app.internal or app.internal:8080, got "a:b"; the port must \
+            be 1 to 65535
             """
         ),
         errorCase(
@@ -165,7 +164,7 @@ extension ErrorMessageTests {
         errorCase(
             "- {pool: api, match: {body: {json_pointer: a, equals: b}}}",
             50,
-            ".match.body.json_pointer: must be a JSON pointer such as /user/plan, got a; a pointer begins with /"
+            ".match.body.json_pointer: must be a JSON pointer such as /user/plan, got a; a pointer must begin with /"
         ),
         errorCase(
             "- {pool: api, match: {body: {json_pointer: /a~b, equals: b}}}",
@@ -183,7 +182,7 @@ extension ErrorMessageTests {
         errorCase(
             "- {pool: api, match: {body: {equals: a}}}",
             44,
-            ".match.body.equals: needs json_pointer or form_field; a body as a whole is compared by regex"
+            ".match.body.equals: needs json_pointer or form_field; only 'regex' can match the whole body"
         ),
         errorCase(
             "- {pool: api, match: {body: {regex: \"(\"}}}",

@@ -6,7 +6,7 @@ extension ErrorMessageTests {
     }
 
     static let streams: [ErrorCase] = [
-        ErrorCase(listener(), "6:5", "listeners.db: needs pool, or routes that name pools"),
+        ErrorCase(listener(), "6:5", "listeners.db: must have either 'pool' or 'routes'"),
         ErrorCase(
             listener("pool: api", "limits: {body_size: 1MiB}"),
             "9:13",
@@ -59,12 +59,13 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {type: tcp, send: PING}"),
             "8:37",
-            "pools.api.health_check.send: needs expect: the response of a healthy backend"
+            "pools.api.health_check.send: requires 'expect', the response of a healthy backend"
         ),
         ErrorCase(
             Sample.pool("health_check: {type: grpc, expect: PONG}", "protocol: h2"),
             "8:40",
-            "pools.api.health_check.expect: applies only to checks of type http, tcp and udp; remove it or add the type"
+            "pools.api.health_check.expect: applies only to checks of type http, tcp and udp; "
+                + "remove it or change 'type'"
         ),
         ErrorCase(
             Sample.backends("backends: [unix:/run/app.sock]", "health_check: {port: 8081}"),

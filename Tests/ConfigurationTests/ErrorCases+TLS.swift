@@ -45,7 +45,7 @@ extension ErrorMessageTests {
         ErrorCase(
             listener("minimum_version: 1.3, ciphers: [AES128-SHA]"),
             "8:66",
-            "listeners.web.tls.ciphers: only TLS 1.2 has suites to choose from; remove it or set minimum_version to 1.2"
+            "listeners.web.tls.ciphers: applies only to TLS 1.2; remove it or set minimum_version to 1.2"
         ),
         ErrorCase(
             listener("client_certificates: {mode: optional}"),
@@ -86,7 +86,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("protocol: auto"),
             "8:15",
-            "pools.api.protocol: auto is negotiated by ALPN; add tls, or use http1 or h2"
+            "pools.api.protocol: 'auto' is negotiated by ALPN; add 'tls', or use http1 or h2"
         ),
         ErrorCase(
             Sample.pool("tls: {server_name: 10.0.0.1}"),
@@ -96,17 +96,17 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("tls: {minimum_version: 1.3, ciphers: [AES128-SHA]}"),
             "8:42",
-            "pools.api.tls.ciphers: only TLS 1.2 has suites to choose from; remove it or set minimum_version to 1.2"
+            "pools.api.tls.ciphers: applies only to TLS 1.2; remove it or set minimum_version to 1.2"
         ),
         ErrorCase(
             Sample.pool("tls: {key: /a.key}"),
             "8:16",
-            "pools.api.tls.key: a key needs its certificate; add certificate: FILE or remove it"
+            "pools.api.tls.key: requires 'certificate'; remove it or add a certificate"
         ),
         ErrorCase(
             Sample.pool("tls: {verify: false, ca: /ca.pem}"),
             "8:30",
-            "pools.api.tls.ca: is unused with verify: false; remove one of them"
+            "pools.api.tls.ca: has no effect with 'verify: false'; remove 'ca' or enable 'verify'"
         ),
         ErrorCase(
             Sample.backends("backends: [\"unix:/run/a.sock\"]", "tls: {}"),

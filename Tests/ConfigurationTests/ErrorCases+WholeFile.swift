@@ -90,8 +90,8 @@ extension ErrorMessageTests {
             Sample.root("admin: {address: localhost:9901}"),
             "8:18",
             """
-            admin.address: must be an IP address with a port, or unix:PATH, got "localhost:9901"; names are not \
-            looked up here; write an IP address
+            admin.address: must be an IP address with a port, or unix:PATH, got "localhost:9901"; host names \
+            are not resolved here; write an IP address
             """
         ),
         ErrorCase(

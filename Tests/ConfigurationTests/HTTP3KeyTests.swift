@@ -12,7 +12,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("web: {address: 0.0.0.0:443, pool: api, http3: true}", "add tls to the listener"),
+        ("web: {address: 0.0.0.0:443, pool: api, http3: true}", "add 'tls' to the listener"),
         ("web: {address: unix:/run/a.sock, pool: api, http3: true, \(tls)}", "give the listener an IP address"),
         (
             "web: {address: 0.0.0.0:443, pool: api, http3: true, accept_proxy: [10.0.0.0/8], \(tls)}",

@@ -94,8 +94,9 @@ struct FakeHost: ConfigurationEnvironment {
         ])
         #expect(
             host.failures(of: "/etc/apus.yaml") == [
-                "/etc/conf.d/2.yaml:2:3: error: pools.b: is also at /etc/conf.d/1.yaml:2; give it another name, or keep one",
-                "/etc/conf.d/2.yaml:3:1: error: node: is also at /etc/conf.d/1.yaml:3; keep one",
+                "/etc/conf.d/2.yaml:2:3: error: pools.b: is already defined at /etc/conf.d/1.yaml:2; "
+                    + "give it another name, or keep one",
+                "/etc/conf.d/2.yaml:3:1: error: node: is already defined at /etc/conf.d/1.yaml:3; keep one",
             ]
         )
     }

@@ -74,6 +74,6 @@ struct OIDCSettingsTests {
             "- {match: {host: a.example, path: /a}, openid: {\(Self.client)}, pool: api}",
             "- {match: {\(match)}, openid: {issuer: \"https://other.example\", client_id: site\(keys)}, pool: api}"
         )
-        #expect(failures(of: yaml).map { $0.hasSuffix("give one another path") } == (isRejected ? [true] : []))
+        #expect(failures(of: yaml).map { $0.hasSuffix("set a different 'path' for each") } == (isRejected ? [true] : []))
     }
 }

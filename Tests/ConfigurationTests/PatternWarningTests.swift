@@ -27,7 +27,7 @@ import Testing
         (#"headers: {user-agent: "Mobile.*"}"#, #"{regex: "Mobile.*"}"#),
         (#"query: {v: "1.*.2*"}"#, #"{regex: "1.*.2*"}"#), (#"cookies: {v: "*(1)"}"#, #"{regex: ".*\(1\)"}"#),
         (#"headers: {user-agent: {prefix: "Mozilla*"}}"#, "leave it out"),
-        (#"methods: "*""#, "leave methods out to match all of them"),
+        (#"methods: "*""#, "omit 'methods' to match all methods"),
         (#"body: {json_pointer: /a, equals: "*b*"}"#, #"write regex: ".*b.*" instead of equals"#),
     ])
     func aLiteralStarWarns(match: String, remedy: String) throws {

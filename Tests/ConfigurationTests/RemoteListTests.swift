@@ -38,16 +38,16 @@ struct RemoteListTests {
         arguments: [
             ("{url: \"10.0.0.1:80\"}", "write http://10.0.0.1:80"),
             ("{url: \"ftp://a/b\"}", "must be the URL of a list of backends, such as https://a.example/web, got"),
-            ("{url: \"https://u:s3cret@a/b\"}", "put credentials in an authorization entry of headers"),
-            ("{url: \"u:s3cret@a/b\"}", "put credentials in an authorization entry of headers"),
+            ("{url: \"https://u:s3cret@a/b\"}", "put credentials in an 'authorization' entry of 'headers'"),
+            ("{url: \"u:s3cret@a/b\"}", "put credentials in an 'authorization' entry of 'headers'"),
             ("{url: \"https://a:x/b?t=s3cret\"}", "got \"https://a:x/b?...\"; the port must be"),
             ("{url: \"https://a/b?t=s3cret#c\"}", "percent-encode other characters"),
-            ("{url: \"http://a/b\", tls: {verify: false}}", "write https, or remove tls"),
+            ("{url: \"http://a/b\", tls: {verify: false}}", "use https:// or remove 'tls'"),
             ("{url: \"http://a/b\", file: /x}", "has file and url; use a separate entry for each"),
             ("{url: \"http://a/b\", interval: 10ms}", "must be 100ms to 24h"),
             ("{url: \"http://a/b\", max_size: 1GiB}", "must be 1KiB to 4MiB"),
             ("{url: \"http://a/b\", headers: {accept-encoding: gzip}}", "is set by Apus; leave it out"),
-            ("{srv: x, interval: 5s}", "applies only to a list at a URL; remove it, or add url"),
+            ("{srv: x, interval: 5s}", "applies only to a list at a URL; remove it, or add 'url'"),
             ("[{url: \"http://a/b\"}, {url: \"http://a/b\"}]", "has the same list; remove one"),
         ]
     )

@@ -46,7 +46,7 @@ import Testing
         (
             #"{servers: "dns.example.com:53"}"#,
             "servers: must be the IP address of a name server, with or without a port, got \"dns.example.com:53\"; "
-                + "names are not looked up here; write an IP address"
+                + "host names are not resolved here; write an IP address"
         ),
         (
             #"{servers: "unix:/run/dns"}"#,

@@ -30,12 +30,12 @@ struct ResponseRuleParsingTests {
         "errors include a remedy",
         arguments: [
             ("rewrite: {query: \"?a=b\"}", "leave the ? out"),
-            ("rewrite: {query: {}}", "changes nothing; give it set or remove"),
+            ("rewrite: {query: {}}", "changes nothing; specify 'set' or 'remove'"),
             ("rewrite: {path: \"/a?b\"}", "use the query key for parameters"),
             ("response_rules: {expires: soon}", "must be a duration"),
             ("response_rules: {match: {status: 99}, status: 404}", "a status 200 to 599, or 2xx to 5xx"),
             ("response_rules: {status: 204}", "has no body"),
-            ("response_rules: {match: {status: 404}}", "changes nothing; give it headers"),
+            ("response_rules: {match: {status: 404}}", "changes nothing; specify 'headers'"),
             ("response_rules: {replace: {location: a}}", "must be a mapping"),
         ]
     )

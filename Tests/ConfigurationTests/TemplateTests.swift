@@ -70,7 +70,7 @@ import Testing
 
     @Test func aHostTemplateCannotBeAURL() {
         let yaml = Sample.routes(#"- {redirect: {host: "https://${host}"}}"#)
-        #expect(failures(of: yaml).first?.contains("leave scheme and path out") == true)
+        #expect(failures(of: yaml).first?.contains("omit the scheme and path") == true)
     }
 
     @Test func theNumberOfVariablesIsLimited() throws {

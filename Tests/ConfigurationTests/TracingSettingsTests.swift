@@ -67,7 +67,7 @@ import Testing
             ("{}", "traces.to: required key is missing; the URL of a collector, such as http://127.0.0.1:4318"),
             ("{to: \"127.0.0.1:4318\"}", "write http://127.0.0.1:4318"),
             ("{to: \"grpc://a:4317\"}", "must be the URL of an OTLP/HTTP collector"),
-            ("{to: \"http://a:b@c\"}", "put credentials in an authorization entry of headers"),
+            ("{to: \"http://a:b@c\"}", "put credentials in an 'authorization' entry of 'headers'"),
             ("{to: \"http://a:99999\"}", "the port must be 1 to 65535"), ("{to: \"http://\"}", "the host is missing"),
             ("{to: \"http://a\", sample: 0.1}", "write 0.1% for a percentage"),
             ("{to: \"http://a\", sample: 101%}", "must be a rate of 0% to 100%"),

@@ -47,7 +47,7 @@ import Testing
         (#"a: {key: "${map:other}", exact: {a: b}}"#, #"maps.a.key: no map is named "other"; maps are a"#),
         (
             #"a: {key: "${map:a}", exact: {a: b}}"#,
-            "maps.a: has a circular reference: a needs a; give one another key or value"
+            "maps.a: has a circular reference: a needs a; remove one of these references"
         ),
         (
             #"a: {key: "${host}", exact: some.map}"#,
@@ -55,7 +55,7 @@ import Testing
         ),
         (
             #"a: {key: "${host}", regex: {a: b}, ignore_case: true}"#,
-            "maps.a.ignore_case: applies only to exact and prefix; start a regex with (?i) instead"
+            "maps.a.ignore_case: applies only to 'exact' and 'prefix'; start a regex with (?i) instead"
         ),
         (
             #"a: {key: "${client_ip}", networks: {unix: b}}"#,

@@ -10,7 +10,7 @@ package struct FileContents: Sendable {
 
     /// Milliseconds to wait for a process that opens a pipe for writing.
     package static let writerTimeout: CInt = 2_000
-    /// Milliseconds that a writer may leave an open pipe without data: it may ask for a password first.
+    /// Milliseconds to wait for data on an open pipe; long, because the writer may prompt for a password first.
     private static let idleTimeout: CInt = 60_000
 
     /// Reads a file, blocking.

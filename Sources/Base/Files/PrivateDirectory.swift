@@ -7,7 +7,7 @@ package struct PrivateDirectory: ~Copyable {
     /// Creates the directory; nil with `errno` set on failure.
     package init?() {
         let base = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-        // A Unix socket's path has at most 107 bytes, and the name in the directory needs some.
+        // A Unix socket path is limited to 107 bytes, so leave room for the socket's file name.
         var template = Array(((base.utf8.count <= 70 ? base : "/tmp") + "/apus-XXXXXX").utf8CString)
         guard mkdtemp(&template) != nil else { return nil }
         path = String(decoding: template.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)

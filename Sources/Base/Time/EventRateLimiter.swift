@@ -25,7 +25,7 @@ package struct EventRateLimiter: Sendable {
 }
 
 extension Duration {
-    /// The duration in seconds, rounded.
+    /// The duration in fractional seconds.
     package var seconds: Double {
         Double(components.seconds) + Double(components.attoseconds) * 1e-18
     }

@@ -6,7 +6,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
 {
     private static var chunkSize: Int { 64 }
 
-    /// All but the last are full, and none is empty.
+    /// All chunks but the last are full, and none is empty.
     private var chunks: [[Element]] = []
 
     package init(_ elements: some Sequence<Element>) {

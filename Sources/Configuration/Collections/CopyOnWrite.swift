@@ -27,7 +27,7 @@ package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked S
         }
     }
 
-    /// The same for all copies that share the value, as long as one of them exists.
+    /// Identifies the shared storage; valid as long as one of the copies exists.
     package var identity: ObjectIdentifier { ObjectIdentifier(box) }
 
     @inlinable

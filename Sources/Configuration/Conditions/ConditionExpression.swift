@@ -89,7 +89,7 @@ package indirect enum ConditionExpression: Hashable {
 
     /// Returns the disjunctive normal form: an OR of lists of ANDed conditions.
     ///
-    /// Unsupported conditions are nil. The result is nil if it would exceed ``limit`` lists.
+    /// Unsupported conditions are nil. The result is nil if it would exceed ``maxAlternatives`` lists.
     package func alternatives(isNegated: Bool = false) -> [[Condition?]]? {
         switch self {
         case .constant(let value): return value != isNegated ? [[]] : []

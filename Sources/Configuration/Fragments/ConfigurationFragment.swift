@@ -35,7 +35,7 @@ package struct ConfigurationFragment: Sendable, Equatable {
     /// As in the file: `pools` by name, and `listeners` by name with `routes`.
     private enum Sections: Equatable {
         case tree(ConfigurationTree)
-        /// For sources that have thousands of parts.
+        /// A compact form for sources that have thousands of fragments.
         case settings(PackedSettings)
     }
 

@@ -9,7 +9,7 @@ package struct DockerSource: Sendable, Equatable {
 }
 
 extension DockerSource {
-    /// `listeners` are the static listeners.
+    /// Reads the `docker` section; `listeners` are the static listeners that it may refer to.
     static func read(_ field: ConfigurationValue, among listeners: [Listener]) -> Self? {
         guard let section = Section(field, keys: ["socket", "url", "listener"]) else { return nil }
         var docker = Self(listeners: FragmentSource.docker.readListeners(section, among: listeners))

@@ -3,7 +3,7 @@
 /// Static routes come first, except for a final catch-all. Dynamic routes are ordered by specificity: exact host, host
 /// pattern, any host, then longest path.
 ///
-/// An ``DynamicListener`` uses Gateway API precedence, and objects may share a host and path.
+/// A ``DynamicListener`` uses Gateway API precedence, and objects may share a host and path.
 ///
 /// Routes for different exact hosts never match the same request, so each ``RouteBucket`` is sorted separately.
 struct DynamicRoutes {
@@ -28,7 +28,7 @@ struct DynamicRoutes {
     /// How many routes may be added.
     private let capacity: Int
 
-    /// `listener` is a static listener or the initial state of an ``DynamicListener``.
+    /// `listener` is a static listener or the initial state of a ``DynamicListener``.
     init(to listener: Listener, isDynamicListener: Bool) {
         (self.listener, self.isDynamicListener, capacity) = (
             listener.name, isDynamicListener, Self.limit - listener.routes.count

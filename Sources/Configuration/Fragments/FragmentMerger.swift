@@ -3,7 +3,7 @@
 /// It caches earlier results, so the cost of an update is proportional to the change. Copies are cheap.
 package struct FragmentMerger {
     private var sources: [FragmentTable] = []
-    /// Keyed by origin.
+    /// The cache of parsed fragments, by origin.
     private var parsed = ShardedTable<ParsedFragment>()
     /// The listener settings that the cached fragments were parsed with.
     private var listeners: [FragmentSource: FragmentContent.OpenListeners] = [:]

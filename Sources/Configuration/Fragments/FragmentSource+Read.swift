@@ -28,12 +28,12 @@ extension FragmentSource {
             guard let name = field.text(expecting: "the name of a listener") else { return nil }
             guard let listener = listeners.first(where: { $0.name == name }) else {
                 let names = listeners.map(\.name)
-                let hint = field.report.hint(for: name, among: names, otherwise: "use a name defined in listeners")
+                let hint = field.report.hint(for: name, among: names, otherwise: "use a name defined in 'listeners'")
                 field.fail("no listener is named \(DiagnosticText.quoted(name))\(hint)")
                 return nil
             }
             guard listener.streams == nil, listener.sessions == nil else {
-                field.fail("\(objectNoun) support only HTTP routes; name a listener without protocol: tcp or udp")
+                field.fail("\(objectNoun) support only HTTP routes; name a listener with 'protocol: http'")
                 return nil
             }
             return name

@@ -9,7 +9,6 @@ struct MergedFragments {
     let file: Configuration
     private(set) var configuration: Configuration
     private(set) var diagnostics: [FragmentError] = []
-    /// Keyed by listener index.
     private var routes: [Int: DynamicRoutes] = [:]
     /// Keyed by pool name.
     private var poolIndices = ShardedTable<Int>()
@@ -116,10 +115,10 @@ struct MergedFragments {
             return "the pool \(pool.name) is already defined elsewhere; rename one of them"
         }
         guard poolCount + fragment.content.pools.count <= Self.poolLimit else {
-            return "is ignored: a node has at most \(Self.poolLimit) pools"
+            return "is ignored: the node would exceed its limit of \(Self.poolLimit) pools"
         }
         return routes.values.allSatisfy { $0.hasCapacity(for: fragment) }
-            ? nil : "is ignored: a listener has at most \(DynamicRoutes.limit) routes"
+            ? nil : "is ignored: a listener would exceed its limit of \(DynamicRoutes.limit) routes"
     }
 
     // MARK: Pools

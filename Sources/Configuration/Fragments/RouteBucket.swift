@@ -10,7 +10,7 @@ struct RouteBucket {
         /// The hash of its ``RouteClaim``.
         let claim: Int
         let rank: RouteRank
-        /// The route's index in the fragment; `host` is the host's index in the route.
+        /// The route's index in the fragment; `hostIndex` is the host's index in the route.
         let route: Int32
         let host: Int32
 
@@ -37,7 +37,7 @@ struct RouteBucket {
     static let maxListLength = 256
 
     private var lists: [List] = []
-    /// As of the last ``update(_:)``.
+    /// The route groups as of the last ``update(_:)``.
     private(set) var groups: [RouteGroup] = []
 
     mutating func insert(_ entry: Entry) {

@@ -59,7 +59,7 @@ struct RouteRank: Comparable {
             }
     }
 
-    /// The rank on an ``DynamicListener``: exact paths, regexes, then prefixes; ties go by method, headers, then query.
+    /// The rank on a ``DynamicListener``: exact paths, regexes, then prefixes; ties go by method, headers, then query.
     ///
     /// The routes of the object that opens the listener come last for their hosts.
     init(_ claim: RouteClaim, opened match: Route.Match, of fragment: ConfigurationFragment) {

@@ -150,7 +150,7 @@ struct TraefikRouter {
             route.isBlocked = true
             site.reportIgnored(
                 written.label,
-                "names no service of this container, so its route responds 503; correct the name, or remove this"
+                "names no service of this container, so its route responds 503; correct or remove this label"
             )
             return
         }

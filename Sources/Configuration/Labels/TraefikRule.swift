@@ -57,7 +57,7 @@ struct TraefikRule {
                 text.append(isEscape ? rest.removeFirst() : character)
             }
         }
-        throw ParseError(text: "needs values in backticks, such as Host(`shop.example.com`)")
+        throw ParseError(text: "must have its values in backticks, such as Host(`shop.example.com`)")
     }
 
     // MARK: Conditions
@@ -107,7 +107,7 @@ struct TraefikRule {
         switch name.lowercased() {
         case "host", "hostheader":
             if let url = values.first(where: { $0.contains("/") }) {
-                throw ParseError(text: "needs a host without scheme and path, got \(DiagnosticText.quoted(url))")
+                throw ParseError(text: "must have a host without scheme and path, got \(DiagnosticText.quoted(url))")
             }
             return .condition(.host, values.map { .exact($0) })
         case "hostregexp":

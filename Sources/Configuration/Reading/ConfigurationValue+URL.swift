@@ -28,7 +28,7 @@ extension ConfigurationValue {
         let rest = text.dropFirst(scheme?.count ?? 0)
         let authority = rest.prefix { $0 != "/" && $0 != "?" }
         guard !authority.contains("@") else {
-            self.fail("must be \(expected); put credentials in an authorization entry of headers")
+            self.fail("must be \(expected); put credentials in an 'authorization' entry of 'headers'")
             return nil
         }
         guard let scheme else {

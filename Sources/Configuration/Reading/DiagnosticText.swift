@@ -23,7 +23,7 @@ enum DiagnosticText {
         return text.unicodeScalars.dropFirst(limit).isEmpty ? displayText : displayText + "..."
     }
 
-    /// `U+000A`.
+    /// Formats a scalar as a code point, such as `U+000A`.
     static func codePoint(_ scalar: Unicode.Scalar) -> String {
         let digits = String(scalar.value, radix: 16, uppercase: true)
         return "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
@@ -40,7 +40,7 @@ enum DiagnosticText {
         return parts.count > 1 ? "[\(parts.prefix(3).map { self.quoted(String($0)) }.joined(separator: ", "))]" : nil
     }
 
-    /// `a, b or c`.
+    /// Joins names as `a, b or c`.
     static func choice(_ names: [String]) -> String {
         guard let last = names.last, names.count > 1 else { return names.first ?? "" }
         return names.dropLast().joined(separator: ", ") + " or " + last

@@ -20,7 +20,7 @@ struct IncludeResolver {
     /// Whether every file could be read; otherwise, validation would report spurious missing entries.
     private var isComplete = true
     private var sections: [ConfigurationTree.Entry] = []
-    /// The index of each section in `sections`; `owners` has the location of each mergeable entry.
+    /// The index of each section in `sections`; `entryLocations` has the location of each mergeable entry.
     private var indices: [String: Int] = [:]
     private var owners: [String: SourceLocation] = [:]
 
@@ -170,7 +170,7 @@ struct IncludeResolver {
         else {
             let place = report.text(of: sections[index].keyLocation)
             report.add(
-                "is also at \(place); keep one",
+                "is already defined at \(place); keep one",
                 path: DiagnosticText.sanitized(entry.key),
                 at: entry.keyLocation
             )
@@ -180,7 +180,7 @@ struct IncludeResolver {
         for one in more {
             let path = "\(entry.key).\(one.key)"
             if let owner = owners[path] {
-                let message = "is also at \(report.text(of: owner)); give it another name, or keep one"
+                let message = "is already defined at \(report.text(of: owner)); give it another name, or keep one"
                 report.add(message, path: DiagnosticText.path(entry.key, key: one.key), at: one.keyLocation)
             } else {
                 owners[path] = one.keyLocation

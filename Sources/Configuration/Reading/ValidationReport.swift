@@ -64,7 +64,7 @@ final class ValidationReport {
         sources[source].text = text
     }
 
-    /// `FILE:LINE`.
+    /// Formats a location as `FILE:LINE`.
     func text(of location: SourceLocation) -> String { "\(sources[location.fileIndex].name):\(location.line)" }
 
     /// Adds an error, by default for the file as a whole.

@@ -25,7 +25,7 @@ extension Endpoint {
     package static func parseBackend(_ text: String) throws(AddressParseError) -> Endpoint {
         let endpoint = try Endpoint(text, for: .connecting).canonical
         guard endpoint.text.utf8.count <= maxSharedLength else {
-            throw AddressParseError(remedy: "an address has at most \(maxSharedLength) bytes")
+            throw AddressParseError(remedy: "an address must be at most \(maxSharedLength) bytes")
         }
         return endpoint
     }

@@ -61,7 +61,7 @@ extension Endpoint {
             )
         }
         guard path.utf8.count <= unixPathLimit else {
-            throw AddressParseError(remedy: "the path of a Unix socket has at most \(unixPathLimit) bytes")
+            throw AddressParseError(remedy: "the path of a Unix socket must be at most \(unixPathLimit) bytes")
         }
         guard NameSyntax.isPrintable(path) else {
             throw AddressParseError(remedy: "remove the control characters")
@@ -103,10 +103,10 @@ extension Endpoint {
         }
         let name = host.hasSuffix(".") ? String(host.dropLast()) : host
         guard let last = name.split(separator: ".").last, !last.allSatisfy(\.isNumber) else {
-            throw AddressParseError(remedy: "an IPv4 address is four numbers 0 to 255 without leading zeros")
+            throw AddressParseError(remedy: "an IPv4 address must be four numbers 0 to 255 without leading zeros")
         }
         guard use.allowsNames else {
-            throw AddressParseError(remedy: "names are not looked up here; write an IP address")
+            throw AddressParseError(remedy: "host names are not resolved here; write an IP address")
         }
         guard NameSyntax.isDomain(name) else {
             throw AddressParseError(remedy: "\(DiagnosticText.quoted(host)) is not a valid host name")

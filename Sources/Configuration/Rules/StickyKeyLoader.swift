@@ -6,7 +6,7 @@ extension Configuration {
         for (pool, entry) in zip(pools, entries) {
             guard let sticky = pool.sticky, sticky.keyFile == nil else { continue }
             list.report.add(
-                "a cluster without a key needs a key_file here, the same on every node, made by apus keygen",
+                "requires 'key_file' in an insecure cluster; run 'apus keygen' and copy the key to all nodes",
                 path: DiagnosticText.path(DiagnosticText.path(list.path, key: entry.key), key: "sticky"),
                 at: entry.keyLocation
             )

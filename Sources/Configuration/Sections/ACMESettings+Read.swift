@@ -88,14 +88,14 @@ extension ACMESettings.DNS {
     }
 
     private static func readPrograms(_ section: Section) -> Provider? {
-        let purpose = "the program that sets and removes TXT records; or server, a name server that takes updates"
+        let purpose = "the program that sets and removes TXT records; or 'server', a name server that takes updates"
         guard let exec = section.required("exec", purpose) else { return nil }
         guard case .mapping = exec.value else {
             return exec.absolutePath(of: "a program").map { .programs(present: $0, cleanup: $0) }
         }
         guard let hooks = Section(exec, keys: ["present", "cleanup"]),
             let present = hooks.required("present", "the program that sets a record")?.absolutePath(of: "a program"),
-            let cleanup = hooks.required("cleanup", "the program that removes it")?.absolutePath(of: "a program")
+            let cleanup = hooks.required("cleanup", "the program that removes a record")?.absolutePath(of: "a program")
         else { return nil }
         return .programs(present: present, cleanup: cleanup)
     }
@@ -235,30 +235,30 @@ extension Configuration {
         let automatic = listeners.filter(\.listener.ordersCertificates)
         guard let first = automatic.first else {
             if !section.awaitsRollout {
-                section.field("certificates")?.warn("no listener has tls: auto, so no certificates are ordered")
+                section.field("certificates")?.warn("no listener has 'tls: auto', so no certificates are ordered")
             }
             return
         }
         let field = AddressConflictChecker.written("tls", of: first.field) ?? first.field
         guard section.field("certificates") != nil else {
-            return field.fail("needs the section certificates, such as certificates: {authority: letsencrypt}")
+            return field.fail("requires a 'certificates' section, such as {acme_server: letsencrypt}")
         }
         let together = automatic.flatMap { $0.listener.tls?.acmeNames ?? [] }
         let names = together.flatMap { $0.split(separator: " ").map(String.init) }
         let wildcard = names.first { $0.hasPrefix("*.") }
         if let wildcard, certificates?.dns == nil {
             field.fail(
-                "\(DiagnosticText.quoted(wildcard)) requires the DNS challenge; add dns to the section certificates"
+                "\(DiagnosticText.quoted(wildcard)) requires the DNS challenge; set 'certificates.dns'"
             )
         }
         if let address = names.first(where: { IPAddress($0) != nil }), certificates?.dns != nil {
             field.fail(
-                "\(DiagnosticText.quoted(address)) cannot use the DNS challenge; remove it, or dns from certificates"
+                "\(DiagnosticText.quoted(address)) cannot use the DNS challenge; remove it or 'certificates.dns'"
             )
         }
         if !listeners.contains(where: \.listener.isPlainHTTP), certificates?.challenges == [.http] {
             field.warn(
-                "http-01 needs a listener without tls on port 80; add one, or remove challenge"
+                "http-01 needs a listener without 'tls' on port 80; add one, or remove 'challenge'"
             )
         }
         if case .insecure? = cluster?.security {

@@ -64,7 +64,7 @@ struct AccessSettings: Sendable, Equatable {
     func check(_ section: Section, of route: Route) {
         if case .redirect = route.target {
             for key in Self.authentication where section.field(key)?.isOff == false {
-                section.field(key)?.fail("has no effect with redirect, which reveals nothing secret; remove it")
+                section.field(key)?.fail("has no effect, since redirects are not authenticated; remove it")
             }
         }
         let methods = route.match.methods
@@ -114,7 +114,7 @@ extension Listener {
         let place =
             ["basic_auth", "openid", "jwt", "routes"].lazy.compactMap { section.field($0) }.first ?? section.field
         place.warn(
-            "passwords and tokens arrive without TLS and can be intercepted; add tls to the listener, or list "
+            "passwords and tokens arrive without TLS and can be intercepted; add 'tls' to the listener, or list "
                 + "the proxy that terminates TLS in trusted_proxies"
         )
     }

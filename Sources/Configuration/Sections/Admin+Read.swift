@@ -54,14 +54,14 @@ struct AdminSection {
         let hasSocket = addresses.contains { if case .unix = $0.endpoint { true } else { false } }
         if access.commands == .socket, !hasSocket, !addresses.isEmpty {
             section.field("commands")?.warn(
-                "all commands are rejected: address has no Unix socket; add one, such as unix:/run/apus/admin.sock"
+                "all commands are rejected: 'address' has no Unix socket; add one, such as unix:/run/apus/admin.sock"
             )
         }
         guard section.field("token_file") == nil, access.commands == .all else { return }
         for (endpoint, field) in addresses where !endpoint.isLocalOnly {
             field.warn(
                 "anyone who can reach \(endpoint.text) may drain backends; set token_file to require a token, or "
-                    + "commands: socket to reject commands over TCP"
+                    + "'commands: socket' to reject commands over TCP"
             )
         }
     }

@@ -22,7 +22,7 @@ extension Route.BasicAuth {
             passwords.users[entry.name] = hash
         }
         if (section.field("users_file") == nil) == (section.field("users") == nil) {
-            field.fail("needs either users_file, such as /etc/apus/users, or users")
+            field.fail("needs either 'users_file', such as /etc/apus/users, or 'users'")
         }
         passwords.realm = section.read("realm", default: passwords.realm) { field in
             guard let text = field.text(), text.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
@@ -64,7 +64,7 @@ extension Route.ForwardAuth {
         let sent = names("send_headers")
         let host = section.readOptional("host") { field in
             let host = field.hostAndPort()
-            if host?.contains("${") == true { field.fail("the auth service's host is fixed; remove ${}") }
+            if host?.contains("${") == true { field.fail("must not contain variables; remove ${}") }
             return host
         }
         let audience = section.readOptional("login_for") { field in

@@ -55,7 +55,7 @@ extension BackendListEntry {
             // A file with nothing but comments is read as an empty mapping, too.
             field.fail("is empty; write \(sample), or [] for none")
         case .mapping(let entries) where entries.contains { $0.key == "backends" }:
-            field.fail("must be the list itself; leave out the key backends")
+            field.fail("must be the list itself; remove the 'backends' key")
         case .plain, .quoted, .secret, .mapping, .invalid:
             field.failExpecting(sample)
         }

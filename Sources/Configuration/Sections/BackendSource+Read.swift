@@ -71,7 +71,7 @@ enum BackendEntry {
             field.fail("has \(givenKeys.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
-        section.field("name")?.fail("a list names its own backends; remove it")
+        section.field("name")?.fail("does not apply to an external backend list; remove it")
         var defaults = BackendListEntry(name: "", address: .unix(""))
         defaults.readShared(section)
         let kind =

@@ -28,12 +28,12 @@ extension BanRule {
         }
         let counted = ["counts", "paths"].compactMap { section.field($0) }
         if owner == .layer4 {
-            for key in counted { key.fail("only listeners with protocol: http see requests; remove it") }
+            for key in counted { key.fail("applies only to listeners with protocol: http; remove it") }
         }
         guard !counted.isEmpty else {
-            for key in countingKeys { section.field(key)?.fail("the rule counts no offenses; add counts or paths") }
+            for key in countingKeys { section.field(key)?.fail("the rule counts no offenses; add 'counts' or 'paths'") }
             _ = section.readOptional("key", Pool.HashKey.read)
-            if field.mappingKeys == [] { field.fail("bans nobody; add counts, paths or lists") }
+            if field.mappingKeys == [] { field.fail("bans nobody; add 'counts', 'paths' or 'lists'") }
             return rule
         }
         rule.readCounting(section)
@@ -55,7 +55,7 @@ extension BanRule {
         }
         for field in section.field("paths")?.list(of: "paths", limit: Self.listLimit) ?? [] {
             guard let path = Route.Path.readMatchPath(field) else { continue }
-            if path == "/" { field.fail("matches all paths; write counts: requests to count them all") }
+            if path == "/" { field.fail("matches all paths; write 'counts: requests' to count them all") }
             paths.append(path)
         }
         count = section.read("count", default: section.field("counts") == nil ? 1 : count) {
@@ -65,7 +65,7 @@ extension BanRule {
         duration = section.read("for", default: duration) { $0.duration(in: Self.durations) }
         maxDuration = section.read("max", default: max(maxDuration, duration)) { $0.duration(in: Self.durations) }
         if maxDuration < duration {
-            section.field("max")?.fail("is shorter than the first ban; raise it, or lower for")
+            section.field("max")?.fail("must not be shorter than 'for'; increase 'max' or decrease 'for'")
         }
         key = section.readOptional("key", Pool.HashKey.read).flatMap { $0 == .clientIP ? nil : $0 }
         if key == .path { section.field("key")?.fail("would block a path for all clients; use a header or a cookie") }

@@ -30,7 +30,7 @@ extension Route.CORS {
         )
         if isOpen, cors.allowsCredentials {
             section.field("credentials")?.fail(
-                "would let any website send requests with its visitors' credentials; list the origins, or omit it"
+                "would let any website send requests with its visitors' credentials; list specific 'origins'"
             )
         }
         return cors
@@ -47,7 +47,7 @@ extension Route.CORS {
         }
         let host = parts[1]
         guard !host.isEmpty, !host.contains(where: { "/?#@".contains($0) }), NameSyntax.isVisibleASCII(text) else {
-            field.failExpecting(expected, remedy: "an origin has no path")
+            field.failExpecting(expected, remedy: "an origin must not have a path")
             return nil
         }
         let rest = host.hasPrefix("*.") ? host.dropFirst(2) : host.hasSuffix(":*") ? host.dropLast(2) : host

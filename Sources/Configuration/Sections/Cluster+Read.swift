@@ -57,7 +57,7 @@ extension Configuration.Cluster {
             switch isInsecure {
             case true?: return .insecure
             case false?:
-                _ = section.required("key_file", "make one with apus keygen, or write insecure: true to run without")
+                _ = section.required("key_file", "create a key with 'apus keygen', or set 'insecure: true'")
             // A value that is neither true nor false has been reported already.
             case nil: break
             }

@@ -11,7 +11,7 @@ extension Listener {
         trustedHeaders = fields.list(of: "header names", limit: names.count)
             .compactMap { $0.choice(of: names).flatMap(TrustedHeader.init) }
         if trustedProxies.isEmpty {
-            fields.fail("has no effect without trusted_proxies, since only their headers are trusted; add them")
+            fields.fail("has no effect without trusted_proxies; list the proxies that send these headers there")
         }
     }
 }

@@ -69,7 +69,7 @@ extension Listener {
     private mutating func readHTTP3(_ section: Section) {
         guard let field = section.field("http3"), field.boolean() == true else { return }
         if section.field("tls") == nil {
-            field.fail("HTTP/3 is always encrypted; add tls to the listener, or remove http3")
+            field.fail("HTTP/3 is always encrypted; add 'tls' to the listener, or remove 'http3'")
         } else if case .unix? = self.address {
             field.fail("HTTP/3 needs a UDP port; give the listener an IP address, or remove http3")
         } else if !self.acceptProxy.isEmpty {
@@ -108,7 +108,7 @@ extension Listener {
         case (nil, nil) where acceptsDynamicRoutes:
             return []
         case (nil, nil):
-            section.field.fail("needs pool, or routes that name pools")
+            section.field.fail("must have either 'pool' or 'routes'")
             return []
         }
     }

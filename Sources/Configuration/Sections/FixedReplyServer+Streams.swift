@@ -46,7 +46,7 @@ extension Listener {
             return pools.index(pool).map { [StreamRoute(pool: $0)] } ?? []
         }
         guard let list = section.field("routes") else {
-            section.field.fail("needs pool, or routes that name pools")
+            section.field.fail("must have either 'pool' or 'routes'")
             return []
         }
         var routes: [StreamRoute] = []

@@ -18,12 +18,12 @@ extension Route.HeaderChanges {
                 field.fail("is a wildcard only in request_headers; list the response headers to remove")
             }
             if written.contains(name.lowercased()) {
-                field.fail("is set or added as well; set already replaces existing headers, so omit it here")
+                field.fail("is also in 'set' or 'add'; omit it here, since 'set' replaces existing headers")
             }
             return name.lowercased()
         }
         if changes.isEmpty, section.field("set") == nil, section.field("add") == nil, section.field("remove") == nil {
-            field.fail("changes nothing; give it set, add or remove, or delete it")
+            field.fail("changes nothing; specify 'set', 'add' or 'remove'")
         }
         return changes
     }
@@ -57,7 +57,7 @@ enum HeaderContext {
             return "\(lower) is a hop-by-hop or framing header and is set by Apus; leave it out"
         case (.request, "host"): return "host cannot be changed here; use rewrite: {host: ...}"
         case (.request, "expect"), (.healthCheck, "expect"): return "expect cannot be changed; leave it out"
-        case (.healthCheck, "host"): return "host cannot be set in headers; use the host key"
+        case (.healthCheck, "host"): return "host cannot be set in 'headers'; use the 'host' key"
         case (.traceExport, "host"), (.traceExport, "content-type"), (.listFetch, "host"),
             (.listFetch, "accept-encoding"),
             (.listFetch, "range"), (.listFetch, "if-none-match"), (.listFetch, "if-modified-since"):
@@ -83,7 +83,7 @@ extension ConfigurationValue {
                 return [Route.HeaderLine]()
             }
             guard seen.insert(entry.name.lowercased()).inserted else {
-                entry.failName("the name is given twice, in another case; keep one, with a list of values")
+                entry.failName("the name is given twice, ignoring case; keep one, with a list of values")
                 return []
             }
             return entry.field.list(of: "values", limit: Self.valuesLimit).compactMap { field in
@@ -121,7 +121,7 @@ extension ConfigurationValue {
         guard let text = text(expecting: expected) else { return nil }
         if let template = hostTemplate(text) { return template }
         if text.contains(":"), !text.hasPrefix("[") {
-            failExpecting(expected, remedy: "write the port under port")
+            failExpecting(expected, remedy: "set the port with the 'port' key")
             return nil
         }
         guard let host = Route.Host.read(self) else { return nil }
@@ -139,7 +139,7 @@ extension ConfigurationValue {
         let isHost = template.parts.allSatisfy { part in
             if case .text(let text) = part { NameSyntax.isVisibleASCII(text) && !text.contains("/") } else { true }
         }
-        if !isHost { fail("a host has letters, digits, - and . besides variables; leave scheme and path out") }
+        if !isHost { fail("must contain only letters, digits, '-', '.' and variables; omit the scheme and path") }
         return text
     }
 
@@ -152,7 +152,7 @@ extension ConfigurationValue {
         if !text.hasSuffix("]"), let colon = text.lastIndex(of: ":") {
             guard let port = Quantity.integer(String(text[text.index(after: colon)...])), (1...65_535).contains(port)
             else {
-                failExpecting(expected, remedy: "a port is 1 to 65535")
+                failExpecting(expected, remedy: "the port must be 1 to 65535")
                 return nil
             }
             host = text[..<colon]

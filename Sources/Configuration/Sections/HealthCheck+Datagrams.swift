@@ -14,7 +14,7 @@ extension HealthCheck {
     static func rejectPayloadKey(_ section: Section, key: String, types: String) {
         guard let field = section.field(key) else { return }
         _ = readBytes(field)
-        field.fail("applies only to checks of type \(types); remove it or add the type")
+        field.fail("applies only to checks of type \(types); remove it or change 'type'")
     }
 
     /// Parses text, or `{hex: DIGITS}` for binary data.

@@ -16,7 +16,7 @@ extension HealthCheck {
         default: check.kind = .http(readRequest(section))
         }
         for key in httpKeys where type != "http" {
-            section.field(key)?.fail("applies only to checks of type http; remove it or the type")
+            section.field(key)?.fail("applies only to checks of type http; remove it or change 'type'")
         }
         if type == "http" || type == "grpc" { rejectPayloadKey(section, key: "send", types: "tcp and udp") }
         if type == "grpc" { rejectPayloadKey(section, key: "expect", types: "http, tcp and udp") }
@@ -51,7 +51,7 @@ extension HealthCheck {
         let send = section.readOptional("send", readBytes)
         guard let expect = section.readOptional("expect", readBytes) else {
             if let field = section.field("send"), section.field("expect") == nil {
-                field.fail("needs expect: the response of a healthy backend")
+                field.fail("requires 'expect', the response of a healthy backend")
             }
             return .tcp
         }

@@ -16,7 +16,7 @@ extension HealthCheck {
         }
         request.expected = section.readOptional("expect", readContent)
         if request.method == "HEAD" {
-            section.field("expect")?.fail("a response to HEAD has no body; remove it or the method")
+            section.field("expect")?.fail("a response to HEAD has no body; remove it or change 'method'")
         }
         return request
     }
@@ -51,7 +51,7 @@ extension HealthCheck {
         let expected = "a path such as /health"
         guard let path = field.text(expecting: expected) else { return nil }
         guard path.hasPrefix("/"), NameSyntax.isVisibleASCII(path), !path.contains("#") else {
-            field.failExpecting(expected, remedy: "it begins with / and has no spaces and no #")
+            field.failExpecting(expected, remedy: "it must begin with / and contain no spaces or #")
             return nil
         }
         return path

@@ -110,7 +110,8 @@ struct InstancePortChecker {
         for other in self.claims where other.overlaps(claim) {
             guard let port = other.port else { continue }
             let instance = port - first + 1
-            // ``AddressConflictChecker`` finds what a single instance takes twice, except for sockets that systemd holds.
+            // ``AddressConflictChecker`` already reports conflicts within one instance, except those with systemd
+            // sockets.
             guard (other.isShared && !other.isUDP ? 1 : 2)...max(2, self.host.instances) ~= instance,
                 instance <= self.host.instances
             else { continue }

@@ -18,7 +18,7 @@ extension Route.OIDC {
         if hasOwnClient, allowed == nil, outer?.allowRules.isEmpty == false {
             field.warn(
                 "admits every user of the provider, because a route with its own client does not inherit the listener's "
-                    + "allow; repeat allow here, or move it from the listener to the routes that need it"
+                    + "'allow'; repeat 'allow' here, or move it from the listener to the routes that need it"
             )
         }
         if let allowed { settings?.allowRules = allowed }
@@ -74,7 +74,7 @@ extension Route.OIDC {
                 field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
             }
             if let path = conflictingCallbackPath(among: listener.routes) {
-                field.fail("two openid issuers share \(path)/callback on one host; give one another path")
+                field.fail("two openid issuers share \(path)/callback on one host; set a different 'path' for each")
             }
         }
     }
@@ -104,7 +104,7 @@ extension Route.OIDC {
 extension Route.OIDC.AllowRule {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["groups", "domains", "emails", "claims"]) else { return nil }
-        if field.mappingKeys == [] { field.fail("would allow every user; name groups, domains, emails or claims") }
+        if field.mappingKeys == [] { field.fail("would allow every user; set 'groups', 'domains', 'emails' or 'claims'") }
         func texts(_ field: ConfigurationValue?, _ what: String) -> [String] {
             field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
         }

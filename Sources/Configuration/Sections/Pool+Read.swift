@@ -67,7 +67,7 @@ extension Pool {
         }
         if case .http(let request) = check.kind, request.host != nil { return }
         section.field("health_check")?.warn(
-            "verifies the backend's address, which site certificates rarely cover; use type http and set host"
+            "verifies the backend's address, which site certificates rarely cover; set 'type: http' and 'host'"
         )
     }
 
@@ -78,18 +78,18 @@ extension Pool {
         self.tls?.wantsHTTP2 = name == "h2"
         self.tls?.negotiatesProtocol = name == "auto"
         if name == "auto", section.field("tls") == nil {
-            section.field("protocol")?.fail("auto is negotiated by ALPN; add tls, or use http1 or h2")
+            section.field("protocol")?.fail("'auto' is negotiated by ALPN; add 'tls', or use http1 or h2")
         }
         self.concurrentStreams = section.read("concurrent_streams", default: self.concurrentStreams) {
             $0.integer(in: 1...10_000)
         }
         if name != "http1" {
             let other = name == "h2" ? "h2" : "HTTP/2"
-            section.field("send_proxy")?.fail("an \(other) connection serves many clients; remove one of them")
+            section.field("send_proxy")?.fail("an \(other) connection serves many clients; remove 'send_proxy'")
         } else {
-            section.field("concurrent_streams")?.fail("only protocol: h2 has streams; remove it or add that")
+            section.field("concurrent_streams")?.fail("applies only to HTTP/2; remove it or set 'protocol: h2'")
             if case .grpc? = self.healthCheck?.kind {
-                section.field("health_check")?.fail("gRPC needs protocol: h2; add it to the pool")
+                section.field("health_check")?.fail("gRPC checks require 'protocol: h2' on the pool")
             }
         }
     }

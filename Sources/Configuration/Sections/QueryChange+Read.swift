@@ -18,7 +18,7 @@ extension Route.QueryChange {
         guard let section = Section(field, keys: ["set", "remove"]) else { return nil }
         let set = section.field("set")?.namedEntries("names and values of parameters", limit: parameterLimit) ?? []
         let removed = section.field("remove")?.list(of: "names of parameters", limit: parameterLimit) ?? []
-        if set.isEmpty, removed.isEmpty { field.fail("changes nothing; give it set or remove, or delete it") }
+        if set.isEmpty, removed.isEmpty { field.fail("changes nothing; specify 'set' or 'remove'") }
         return .parameters(
             set: set.compactMap { entry in
                 if entry.name.isEmpty { entry.failName("the parameter name is empty; add one") }

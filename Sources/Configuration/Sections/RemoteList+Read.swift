@@ -20,15 +20,15 @@ extension Pool.RemoteList {
         list.headers = section.read("headers", default: []) { $0.headerLines(for: .listFetch) }
         list.tls = section.read("tls", default: list.tls) { Pool.TLS.read($0, backends: []) }
         if list.tls.usesRequestHostForSNI {
-            section.field("tls")?.fail("a list has one server; remove server_name, or name that server")
+            section.field("tls")?.fail("a backend list cannot use ${host}; set 'server_name' to a fixed name")
         }
         guard section.field("url") != nil else {
-            for field in given { field.fail("applies only to a list at a URL; remove it, or add url") }
+            for field in given { field.fail("applies only to a list at a URL; remove it, or add 'url'") }
             return nil
         }
         guard let url else { return nil }
         if !url.isSecure {
-            section.field("tls")?.fail("the URL says http, which has no TLS; write https, or remove tls")
+            section.field("tls")?.fail("has no effect with an http:// URL; use https:// or remove 'tls'")
         }
         return list
     }

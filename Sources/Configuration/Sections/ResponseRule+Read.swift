@@ -31,7 +31,7 @@ extension ResponseSettings.ResponseRule {
             return status
         }
         if keys.dropFirst().allSatisfy({ section.field($0) == nil }) {
-            field.fail("changes nothing; give it headers, replace, expires or status, or delete it")
+            field.fail("changes nothing; specify 'headers', 'replace', 'expires' or 'status'")
         }
         return rule
     }

@@ -82,7 +82,7 @@ extension Route {
             )
             return nil
         }
-        if method.contains("*") { field.warn("* is taken literally; leave methods out to match all of them") }
+        if method.contains("*") { field.warn("* is taken literally; omit 'methods' to match all methods") }
         let known = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE"]
         if known.contains(method.uppercased()), method != method.uppercased() {
             field.fail("methods are case-sensitive; write \(method.uppercased())")
@@ -101,7 +101,7 @@ extension Route {
                 return nil
             }
             guard seen.insert(name).inserted else {
-                entry.failName("the name is given twice, in another case; keep one")
+                entry.failName("the name is given twice, ignoring case; keep one")
                 return nil
             }
             return value.map { NamedValue(name: name, value: $0) }

@@ -24,7 +24,7 @@ extension Route {
         }
         let key = section.readOptional("split_key", Pool.HashKey.read)
         if let field = section.field("split_key"), section.field("pools") == nil {
-            field.fail("has no effect without pools; remove it")
+            field.fail("has no effect without 'pools'; remove it")
         }
         var targets: [Target] = []
         if let field = section.field("pool") {
@@ -41,7 +41,7 @@ extension Route {
         }
         if targets.isEmpty {
             guard section.field("files") == nil else { return .respond(notFoundResponse) }
-            _ = section.required("pool", "the route's target, unless it has pools, redirect, respond or files")
+            _ = section.required("pool", "the route's target, unless it has 'pools', 'redirect', 'respond' or 'files'")
         }
         return targets.first ?? .pool(0)
     }
@@ -111,7 +111,7 @@ extension Route.PathChange {
         if let field = section.field("path_prefix") {
             if case .prefix = match.path {
             } else {
-                field.fail("replaces what match.path_prefix matched, which the route lacks; add that, or use path")
+                field.fail("requires 'match.path_prefix' as the prefix to replace; add that key, or use 'path'")
             }
             return Route.Path.template(field).map { path in
                 guard case .prefix(let prefix) = Route.Path.prefix(normalizing: path) else { return .whole(path) }

@@ -42,7 +42,7 @@ extension Route.Rewrite {
         let keys = ["path", "path_prefix", "query", "host"]
         guard let section = Section(field, keys: keys) else { return nil }
         if keys.allSatisfy({ section.field($0) == nil }) {
-            field.fail("changes nothing; give it path, path_prefix, query or host, or delete it")
+            field.fail("changes nothing; specify 'path', 'path_prefix', 'query' or 'host'")
         }
         return Self(
             path: Route.PathChange.read(section, match: match),

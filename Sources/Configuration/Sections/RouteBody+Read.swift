@@ -25,7 +25,7 @@ extension Route.Body {
             return nil
         }
         if selector == .whole, let other = given.first, other != "regex" {
-            section.field(other)?.fail("needs json_pointer or form_field; a body as a whole is compared by regex")
+            section.field(other)?.fail("needs json_pointer or form_field; only 'regex' can match the whole body")
             return nil
         }
         guard let test = readTest(section, isJSON: json != nil, isFullMatch: selector != .whole) else { return nil }
@@ -59,7 +59,7 @@ extension Route.Body {
         guard let text = field.text(expecting: expected) else { return nil }
         if text.isEmpty { return [] }
         guard text.hasPrefix("/") else {
-            field.failExpecting(expected, remedy: "a pointer begins with /")
+            field.failExpecting(expected, remedy: "a pointer must begin with /")
             return nil
         }
         let tokens = text.dropFirst().split(separator: "/", omittingEmptySubsequences: false)

@@ -35,14 +35,14 @@ extension Route.Host {
         }
         if text.contains("://") { return fail("leave the scheme and the path out") }
         if text.contains(":") { return fail("leave the port out; requests match on any port") }
-        if text == "*" { return fail("leave host out to match every host") }
+        if text == "*" { return fail("omit 'host' to match every host") }
         if text.hasSuffix(".") { return fail("leave the final dot out") }
         if text.hasPrefix("*.") {
             let suffix = String(text.dropFirst(2))
             return NameSyntax.isDomain(suffix) ? .wildcard(suffix: suffix) : fail("a domain must follow \"*.\"")
         }
         if text.contains("*") { return fail("* is allowed only at the beginning, as in \"*.example.com\"") }
-        return NameSyntax.isDomain(text) ? .exact(text) : fail("a name has labels of letters, digits and -")
+        return NameSyntax.isDomain(text) ? .exact(text) : fail("use only letters, digits, '-' and '.'")
     }
 }
 
@@ -52,7 +52,7 @@ extension Route.Path {
         let expected = "a path such as /v1"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/") else {
-            field.failExpecting(expected, remedy: "a path begins with /")
+            field.failExpecting(expected, remedy: "a path must begin with /")
             return nil
         }
         guard !text.contains("?"), !text.contains("#") else {
@@ -83,7 +83,7 @@ extension Route.Path {
         guard let text = self.text(field) else { return nil }
         let expected = "a path such as /v1"
         if text.contains(";") {
-            field.failExpecting(expected, remedy: "routes do not look at what follows a ; in a segment; leave it out")
+            field.failExpecting(expected, remedy: "routing ignores path parameters (after ';'); remove them")
             return nil
         }
         if text.split(separator: "/").contains(where: { $0 == "." || $0 == ".." }) {

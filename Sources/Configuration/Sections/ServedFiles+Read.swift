@@ -7,7 +7,7 @@ extension Route.Files {
         if field.value.scalar != nil { return directory(field).map { Self(directory: $0) } }
         let keys = ["directory", "index", "try", "precompressed", "hidden", "types"]
         guard let section = Section(field, keys: keys) else { return nil }
-        guard let path = section.required("directory", "whose files are served").flatMap(directory) else { return nil }
+        guard let path = section.required("directory", "the directory to serve").flatMap(directory) else { return nil }
         var files = Self(directory: path)
         files.index = section.read("index", default: files.index) { field in
             field.list(of: "index file names", limit: nameLimit).compactMap(readName)

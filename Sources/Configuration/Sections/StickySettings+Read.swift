@@ -15,7 +15,7 @@ extension StickySettings {
             app.fail("cookie and app_cookie exclude each other; remove one")
             return nil
         case (nil, nil):
-            field.fail("needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name")
+            field.fail("needs 'cookie', such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name")
             return nil
         default:
             guard let kind = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) else { return nil }

@@ -59,7 +59,7 @@ extension TLSCiphers {
     fileprivate static func read(_ section: Section, minimum: MinimumTLSVersion) -> [String] {
         guard let field = section.field("ciphers") else { return self.intermediate }
         if minimum == .version13 {
-            field.fail("only TLS 1.2 has suites to choose from; remove it or set minimum_version to 1.2")
+            field.fail("applies only to TLS 1.2; remove it or set minimum_version to 1.2")
         }
         return field.list(of: "cipher suites", limit: self.known.count).compactMap { $0.choice(of: self.known) }
     }
@@ -130,7 +130,7 @@ extension Pool.TLS {
         tls.caFile = section.readOptional("ca") { $0.caFile() }
         tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
         if section.field("ca") == nil {
-            section.field("verify_depth")?.fail("requires a CA file; add ca, or remove verify_depth")
+            section.field("verify_depth")?.fail("requires a CA file; add 'ca', or remove 'verify_depth'")
         }
         tls.usesRequestHostForSNI = section.field("server_name")?.isKeyword("${host}") == true
         if !tls.usesRequestHostForSNI { tls.serverName = section.readOptional("server_name", readServerName) }
@@ -143,7 +143,7 @@ extension Pool.TLS {
         }
         tls.certificate = CertificateFiles.read(section)
         if !tls.verifies {
-            section.field("ca")?.fail("is unused with verify: false; remove one of them")
+            section.field("ca")?.fail("has no effect with 'verify: false'; remove 'ca' or enable 'verify'")
         }
         let unixBackend = backends.first(where: \.isUnixSocket)
         if tls.verifies, section.field("server_name") == nil, let unixBackend {
@@ -183,7 +183,7 @@ extension CertificateFiles {
     /// Reads `certificate` and `key`, which may be left out where both are in one file; nil without a certificate.
     static func read(_ section: Section) -> Self? {
         guard let certificate = section.field("certificate") else {
-            section.field("key")?.fail("a key needs its certificate; add certificate: FILE or remove it")
+            section.field("key")?.fail("requires 'certificate'; remove it or add a certificate")
             return nil
         }
         guard let path = certificate.absolutePath(of: "a file") else { return nil }

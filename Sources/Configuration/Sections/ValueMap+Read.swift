@@ -12,7 +12,7 @@ extension ValueMap {
         for (entry, map) in maps {
             guard let cycle = map.cycle(among: known) else { continue }
             let chain = cycle.joined(separator: " needs ")
-            entry.failName("has a circular reference: \(chain); give one another key or value")
+            entry.failName("has a circular reference: \(chain); remove one of these references")
         }
         return maps.map(\.map)
     }
@@ -48,7 +48,7 @@ extension ValueMap {
         }
         map.fallback = section.read("default", default: "") { $0.mapValue(hasGroups: false) }
         if let field = section.field("ignore_case"), section.field("exact") == nil, section.field("prefix") == nil {
-            field.fail("applies only to exact and prefix; start a regex with (?i) instead")
+            field.fail("applies only to 'exact' and 'prefix'; start a regex with (?i) instead")
         }
         return map
     }
@@ -129,7 +129,7 @@ extension ValueMap.Kind {
             if range == .unix { key.fail("clients of a Unix socket have no address to look up; remove it") }
             return range != .unix
         case .prefix:
-            if text.isEmpty { key.fail("an empty prefix matches everything; use default") }
+            if text.isEmpty { key.fail("an empty prefix matches everything; use 'default'") }
             return !text.isEmpty
         case .regex: return key.regex(isFullMatch: false) != nil
         }

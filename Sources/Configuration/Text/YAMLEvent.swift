@@ -33,7 +33,7 @@ struct YAMLEvent {
 struct YAMLError: Error, Equatable {
     /// What went wrong, in libyaml's words.
     var problem: String
-    /// May be on the line after the last.
+    /// The error's position, which may be one line past the end of the text.
     var location: SourceLocation
     /// The construct being parsed and its start.
     var context: Context?

@@ -61,9 +61,9 @@ import Testing
     }
 
     @Test(arguments: [
-        ("Host(shop.test)", "needs values in backticks, such as Host(`shop.example.com`)"),
+        ("Host(shop.test)", "must have its values in backticks, such as Host(`shop.example.com`)"),
         ("Host(`shop.test`", "lacks ) at its end"),
-        ("Host(`https://shop.test`)", "needs a host without scheme and path, got \"https://shop.test\""),
+        ("Host(`https://shop.test`)", "must have a host without scheme and path, got \"https://shop.test\""),
         ("Host(`shop.test`) PathPrefix(`/a`)", "has a syntax error at \"PathPrefix(`/a`)\""),
         ("HostSNI(`*`)", "has the unknown matcher \"HostSNI\""),
         (String(repeating: "(", count: 40), "is nested too deeply"),
