@@ -58,7 +58,7 @@ package final class BackendLoad: Sendable {
         (counter.address + 3).pointee.wrappingAdd(1, ordering: .relaxed)
     }
 
-    /// The totals recorded by ``end(nanoseconds:isFailure:)``.
+    /// The totals of the exchanges completed so far.
     package var totals: Totals {
         Totals(
             ended: (counter.address + 1).pointee.load(ordering: .relaxed),

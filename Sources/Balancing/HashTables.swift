@@ -2,12 +2,12 @@
 ///
 /// Empty for other algorithms.
 struct HashTables: Sendable {
-    /// Maps a key's hash to a rank in the ``HashBackendList``.
+    /// Maps a key's hash to a position in the ``HashBackendList``.
     let mapping: Mapping
     private let roster: HashBackendList?
-    /// The configured index of each rank.
+    /// The configured index of each backend in the ``HashBackendList``.
     let rankIndices: [UInt32]
-    /// A hash of each rank's name, for rendezvous hashing.
+    /// The name hash of each backend in the ``HashBackendList``, for rendezvous hashing.
     let rankHashes: [UInt64]
 
     enum Mapping: Sendable {

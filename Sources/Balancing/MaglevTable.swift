@@ -14,7 +14,7 @@ struct MaglevTable: Sendable {
     private static let offsetSeed: UInt64 = 1
     private static let skipSeed: UInt64 = 2
 
-    /// The rank that owns each slot.
+    /// The backend that owns each slot, as a position in the ``HashBackendList``.
     private let ranks: [UInt32]
 
     var count: Int { ranks.count }
@@ -50,7 +50,9 @@ struct MaglevTable: Sendable {
         ranks = owners
     }
 
-    /// The rank of the backend that owns the slot of `hash`; the table must not be empty.
+    /// The ``HashBackendList`` position of the backend for `hash`.
+    ///
+    /// The table must not be empty.
     func rank(of hash: UInt64) -> Int {
         // The high half of the product is a slot without a division.
         Int(ranks[Int(truncatingIfNeeded: hash.multipliedFullWidth(by: UInt64(ranks.count)).high)])

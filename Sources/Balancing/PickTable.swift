@@ -86,10 +86,10 @@ package final class PickTable: Sendable {
     /// The usable backends of other zones.
     let far: ZoneTier
     private let hasFar: Bool
-    /// The share of requests that the near tier is offered first; 1 without a far tier.
+    /// The share of requests that is offered to this node's zone first, which is 1 if no other zone is usable.
     let plan: ZonePlan
     let tables: HashTables
-    /// Set only for least connections with a board.
+    /// Empty unless the algorithm is least connections and there are cluster load targets.
     let targets: TargetBlocks
     let reader: SharedTargetsReader?
     /// The table of standby backups, if any, used once a request has tried all active backends.
@@ -107,7 +107,7 @@ package final class PickTable: Sendable {
     ///   - backends: All backends in configured order, which ``PickResult/backend(_:)`` indexes.
     ///   - previous: The pool's previous table, whose unchanged parts are reused.
     ///   - cursor: The round-robin position. Defaults to the previous table's, or a new one.
-    ///   - board: The targets of the ``PoolCoordinator`` for these backends, or nil without a cluster.
+    ///   - loadTargets: The targets of the ``PoolCoordinator`` for these backends, or nil without a cluster.
     ///   - spares: All backends, with only the standby backups usable (``BackupTiers/spares``).
     package init(
         algorithm: BalancingAlgorithm,

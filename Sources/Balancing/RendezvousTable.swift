@@ -18,7 +18,7 @@ struct RendezvousTable: Sendable {
 
     private let groups: [WeightGroup]
     private let names: [UInt64]
-    /// The backends' ranks, by position in `names`.
+    /// The ``HashBackendList`` position of each entry in `names`.
     private let ranks: [UInt32]
 
     /// Builds the table from the backends and their name hashes.
@@ -40,7 +40,7 @@ struct RendezvousTable: Sendable {
         self.groups = groups
     }
 
-    /// The rank of the backend that a key belongs to; nil where there is none.
+    /// The ``HashBackendList`` position of the backend that owns a key, or nil if the table is empty.
     func owner(of key: Key) -> Int? {
         var best: Int?
         var bestScore = Float.infinity

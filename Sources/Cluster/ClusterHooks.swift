@@ -13,7 +13,7 @@ package struct ClusterHooks: Sendable {
     package var onHealthReports: @Sendable (MemberIdentity, [HealthReport]) -> Void = { _, _ in }
     /// Called when a member dies, leaves or restarts, which invalidates its load and health reports.
     package var onMemberGone: @Sendable (MemberIdentity) -> Void = { _ in }
-    /// The cluster's state was fetched for the first time, or there is no other member to fetch it from.
+    /// Called once the cluster's state is first fetched, or when there is no other member to fetch it from.
     package var onJoined: @Sendable () -> Void = {}
     /// Called when no member responds.
     ///
@@ -27,7 +27,7 @@ package struct ClusterHooks: Sendable {
     package var localLookupResult: @Sendable (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil }
     /// Returns the response to a ``PeerQuery``, or nil if the request is invalid.
     package var onPeerQuery: @Sendable ([UInt8]) -> [UInt8]? = { _ in nil }
-    /// Another member, given by its name, announced the hash of its certificates.
+    /// Called with a member's name and the hash of its certificates when it announces them.
     package var onCertificateDigest: @Sendable (String, UInt64) -> Void = { _, _ in }
     /// Returns this node's certificates for the member of this name; nil when it shares none.
     package var certificates: @Sendable ([UInt8], String) -> [UInt8]? = { _, _ in nil }

@@ -226,12 +226,10 @@ extension ConnectivitySurveyResult.Member {
 
 /// Application-level queries between members.
 extension ClusterService {
-    /// Sends an opaque query to other live members.
+    /// Sends an opaque query to the live members in `names`, or to all other live members if that is nil.
     ///
-    /// - Parameters:
-    ///   - question: The request body.
-    ///   - names: The members to query, or nil for all.
-    ///   - waitsLonger: Whether the timeout is four seconds instead of under one.
+    /// The long timeout is four seconds, and the normal one is under a second.
+    ///
     /// - Returns: The replies sorted by member name, or none if this node is not in a cluster.
     package func queryPeers(_ question: [UInt8], of names: Set<String>? = nil, waitsLonger: Bool = false) async
         -> [PeerQueryReply]

@@ -124,7 +124,7 @@ package struct GossipMachine: Sendable {
     ///   - now: The arrival time.
     ///   - request: The frame's payload, authenticated unless the cluster is insecure.
     ///   - sender: The requesting member.
-    ///   - list: Returns this node's DNS result for a name.
+    ///   - lookUp: Returns this node's DNS result for a name.
     ///   - certificates: Responds to a request for this node's certificates.
     /// - Returns: The response payload and the effects to execute. A nil response means that the request is invalid and
     ///   the connection should be closed.

@@ -6,11 +6,11 @@ package struct GossipSettings: Sendable, Equatable {
     package var probePeriod = Duration.milliseconds(500)
     /// The bounds of the probe timeout, which is three times the 99th percentile RTT.
     package var probeTimeout: ClosedRange<Duration> = .milliseconds(50) ... .milliseconds(200)
-    /// Members that are asked to ping an unresponsive member on this node's behalf.
+    /// The number of members that are asked to ping an unresponsive member on this node's behalf.
     package var indirectProbes = 3
     /// The bounds of the suspicion timeout, which starts at the maximum and shrinks with each confirmation.
     package var suspicion: ClosedRange<Duration> = .milliseconds(1_500) ... .seconds(6)
-    /// Independent accusations after which a suspect has only the shortest time to refute.
+    /// The number of independent accusations at which the suspicion timeout reaches its minimum.
     package var suspicionConfirmations = 3
     /// The worst local health multiplier (Lifeguard): 1 is healthy.
     package var localHealthMax = 8

@@ -55,7 +55,7 @@ extension ClusterHealthState {
         return (rank(record.member), record.member) < (rank(nodeName), nodeName)
     }
 
-    /// Whether this node has to check the backend even if the others' findings give no reason for it.
+    /// Whether this node must check the backend even though the peers' reports do not call for it.
     private func isDue(now: Duration) -> Bool {
         // Members of other releases rely on the first candidates, even if this node knows that some of them have faults.
         if checkers.contains(nodeName) || candidates.prefix(CheckerAssignment.checkerCount).contains(nodeName) {

@@ -51,7 +51,7 @@ package struct ClusterHealthState: Sendable, Equatable {
     package struct Observation: Sendable, Equatable {
         /// Whether the backend is up by the member's thresholds.
         package var isUp: Bool
-        /// Results in a row that agree with ``isUp``; 0 when the latest does not.
+        /// The number of consecutive results that agree with ``isUp``, or 0 if the latest does not.
         package var streak: Int
         /// The time since the member's last check.
         package var age: Duration
@@ -136,7 +136,7 @@ package struct ClusterHealthState: Sendable, Equatable {
     var lastCheckAt: Duration?
     /// When the state last became up.
     var cameUpAt: Duration?
-    /// Checks still to be made because another backend of the pool has come back.
+    /// The number of extra checks still due because another backend of the pool recovered.
     var pendingChecks = 0
     /// Whether requests have failed and no check has ended since.
     var isFailing = false

@@ -33,12 +33,12 @@ package struct DownCauses: Sendable, Equatable {
         host = isUnresolved ? host ?? Cause(message: "its host name has no address", since: now) : nil
     }
 
-    /// The backend went down by the checks of this node or other members.
+    /// Records that local or peer health checks marked the backend down.
     package mutating func wentDown(_ message: String, now: Duration) {
         check = Cause(message: message, since: now)
     }
 
-    /// A further check failed, perhaps for another reason.
+    /// Updates the message after another failed check, keeping the time.
     package mutating func failedAgain(_ message: String) {
         check = check.map { Cause(message: message, since: $0.since) }
     }
@@ -46,7 +46,7 @@ package struct DownCauses: Sendable, Equatable {
     /// Clears the health check cause.
     package mutating func cameUp() { check = nil }
 
-    /// The backend was ejected because requests to it failed.
+    /// Records that the backend was ejected because requests to it failed.
     package mutating func ejected(_ message: String, now: Duration) {
         ejection = Cause(message: message, since: now)
     }

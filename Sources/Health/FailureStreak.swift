@@ -23,7 +23,7 @@ package final class FailureStreak: Sendable {
         return failures.bitwiseOr(Self.noSuccessFlag, ordering: .relaxed).oldValue < Self.noSuccessFlag
     }
 
-    /// An exchange succeeded: the streak ends.
+    /// Resets the failure count after a successful exchange.
     package func recordSuccess() {
         if failures.load(ordering: .relaxed) != 0 { failures.store(0, ordering: .relaxed) }
     }

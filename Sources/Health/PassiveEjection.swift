@@ -8,7 +8,7 @@ package struct PassiveEjection: Sendable, Equatable {
     package struct Limits: Sendable, Equatable {
         /// How long the first ejection lasts, above 0.
         package var base: Duration
-        /// The longest ejection, at least `base`.
+        /// The maximum ejection duration, at least the base duration.
         package var longest: Duration
         /// The maximum percentage of the pool that may be ejected at once.
         package var percentMax: Int

@@ -18,7 +18,7 @@ package struct SlowStartRamp: Sendable, Equatable {
         self.window = window
     }
 
-    /// The backend's weight multiplier, from ``smallest`` to 1.
+    /// The backend's weight multiplier, from ``minFactor`` to 1.
     ///
     /// A nil `upSince` counts as warmed up, and one in the future counts as `now`.
     package func factor(upSince: Duration?, now: Duration) -> Double {

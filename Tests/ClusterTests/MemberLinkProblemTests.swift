@@ -31,7 +31,7 @@ struct MemberLinkProblemTests {
     @Test("if UDP fails for all members, the local port is reported")
     func all() throws {
         let found = try problems([("a", true), ("b", true)])
-        let text = "cannot be reached over UDP, like all others: open 192.0.2.1:7946 for UDP, on this host"
+        let text = "cannot be reached over UDP, nor can any member: open 192.0.2.1:7946 for UDP on this host"
         #expect(found == ["a \(text)", "b \(text)"])
     }
 }

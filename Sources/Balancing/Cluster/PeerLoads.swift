@@ -23,7 +23,7 @@ struct PeerLoads: Sendable {
         var rate: Float = 0
         /// When the last report came.
         var receivedAt: Duration?
-        /// The share of its exchanges that is in the near tier.
+        /// The share of the member's exchanges that go to backends in this node's zone.
         var nearShare: Float = 1
     }
 

@@ -1,10 +1,10 @@
 /// Coordinates the balancing of one pool on this node with the other nodes.
 ///
-/// It reads the event loops' counters, lets ``WaterFilling`` compute targets, and writes these to the board. All its functions
+/// It reads the event loops' counters, lets ``WaterFilling`` compute targets, and publishes them. All its functions
 /// are called on one thread, that of the control side:
 ///
 ///     var pool = PoolCoordinator(node: "a", backends: backends)             // for a list of backends and zones
-///     let table = PickTable(algorithm: .leastConnections, backends: backends, board: pool.board)
+///     let table = PickTable(algorithm: .leastConnections, backends: backends, loadTargets: pool.loadTargets)
 ///     pool.setMembers([.init(name: "a"), .init(name: "b")])                 // when members change
 ///     pool.setBackends(backends)                                            // with every new table
 ///     let report = pool.publish(now: now)                                   // every gossip interval: send to peers
@@ -140,7 +140,7 @@ package struct PoolCoordinator: Sendable {
         return (report, writeLimits())
     }
 
-    /// Recomputes the targets, writes them to the board and returns whether a backend's limit rose.
+    /// Recomputes and publishes the load targets, and returns whether a backend's limit rose.
     @discardableResult
     package mutating func refresh(now: Duration) -> Bool {
         readCounters()

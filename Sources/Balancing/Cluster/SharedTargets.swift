@@ -1,27 +1,26 @@
 import Synchronization
 
-/// The "board" of one pool's balancing targets and limits, written by one thread every few milliseconds and read by all
-/// event loops.
+/// The share of traffic that each backend of a pool should get from this node (its load target), and its limit.
 ///
-/// It is shared memory because publishing a snapshot of 1,000 backends 200 times a second would cost more than the
-/// picks. Values are relaxed atomics, so a reader may see a mix of two refreshes, which is harmless. Nothing allocates
-/// or blocks.
+/// One thread writes the values every few milliseconds and all event loops read them. They are in shared memory because
+/// publishing a snapshot of 1,000 backends 200 times a second would cost more than the picks. Values are relaxed
+/// atomics, so a reader may see a mix of two refreshes, which is harmless. Nothing allocates or blocks.
 ///
-/// The board outlives a ``PickTable`` while the pool's backends and zones are unchanged.
+/// This object outlives a ``PickTable`` while the pool's backends and zones are unchanged.
 package final class SharedTargets: Sendable {
     let layout: TierLayout
-    /// The reader that event loops use, valid for the board's lifetime.
+    /// The reader that event loops use, valid for this object's lifetime.
     let reader: SharedTargetsReader
     /// A header block followed by the backend blocks, each of ``SharedTargetsBlock/size`` words.
     nonisolated(unsafe) private let words: UnsafeMutablePointer<Atomic<UInt64>>
     private let wordCount: Int
     nonisolated(unsafe) private let positions: UnsafeMutablePointer<Int32>
 
-    /// A board without targets: picks follow the node's own counts and ``PickTable/Backend/maxConnections``.
+    /// Starts without targets, so picks follow the local counts and ``PickTable/Backend/maxConnections``.
     init(_ layout: TierLayout) {
         self.layout = layout
         wordCount = SharedTargetsBlock.size * (1 + layout.vectorCount)
-        // Two cache lines a block.
+        // Each block occupies two cache lines.
         let memory = UnsafeMutableRawPointer.allocate(byteCount: wordCount * 8, alignment: 64)
         words = memory.bindMemory(to: Atomic<UInt64>.self, capacity: wordCount)
         for number in 0..<wordCount { (words + number).initialize(to: Atomic(0)) }
@@ -67,7 +66,7 @@ package final class SharedTargets: Sendable {
 /// An unowned view of ``SharedTargets``.
 ///
 /// It holds only pointers, so picks do not touch a reference count that all event loops share. The ``PickTable`` keeps
-/// the board alive.
+/// the owner alive.
 struct SharedTargetsReader: @unchecked Sendable {
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
     fileprivate let positions: UnsafeMutablePointer<Int32>
@@ -75,7 +74,7 @@ struct SharedTargetsReader: @unchecked Sendable {
     /// Whether picks follow the targets.
     var isCoordinated: Bool { words.pointee.load(ordering: .relaxed) != 0 }
 
-    /// The range of the random part of ties: 1 / live nodes.
+    /// The range of the random part of a tie-breaker: 1 / live nodes.
     var jitter: Float { Float(bitPattern: UInt32(truncatingIfNeeded: words[1].load(ordering: .relaxed))) }
 
     /// The values for one group of eight backends.

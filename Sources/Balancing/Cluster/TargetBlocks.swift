@@ -18,7 +18,7 @@ struct TargetBlocks: Sendable {
     private let tiers: (near: Range<Int>, far: Range<Int>)
     private let hasLimits: Bool
 
-    /// Builds a table's blocks, or none without a board.
+    /// Builds a table's blocks, or none if there are no cluster load targets.
     init(slots: [BackendSlot], board: SharedTargets?) {
         hasLimits = slots.contains { $0.limit != .max && $0.limit != 0 }
         let layout = board?.layout ?? TierLayout(isNear: [])

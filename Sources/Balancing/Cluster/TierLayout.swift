@@ -1,7 +1,7 @@
-/// The positions of a pool's backends in vectors of eight numbers: the near ones first, then the far ones.
+/// The positions of a pool's backends in SIMD vectors of eight: same-zone (near) backends first, then the others (far).
 ///
-/// Each tier begins with a new vector, so that work on a tier is work on whole vectors. Without zones there is one tier
-/// and a backend's position is its configured index.
+/// Each tier starts a new vector, so operations on a tier cover whole vectors. Without zones there is one tier and a
+/// backend's position is its configured index.
 struct TierLayout: Sendable, Equatable {
     /// The position of each backend, by configured index.
     let positions: [Int]

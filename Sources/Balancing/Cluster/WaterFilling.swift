@@ -54,7 +54,7 @@ package struct WaterFilling: Sendable {
     package struct Report: Sendable, Equatable {
         /// The reporting node's in-flight count at one backend.
         package struct Count: Sendable, Equatable {
-            /// Configured index.
+            /// The backend's index in the configuration.
             package var backend: Int
             package var inFlight: Int
 
@@ -66,7 +66,7 @@ package struct WaterFilling: Sendable {
 
         /// Absolute counts; a backend that is missing keeps its former count.
         package var counts: [Count]
-        /// Picks a second, smoothed; nil to keep the former rate.
+        /// The smoothed number of picks per second, or nil to keep the previous rate.
         package var arrivalRate: Double?
 
         package init(counts: [Count], arrivalRate: Double? = nil) {
@@ -87,7 +87,7 @@ package struct WaterFilling: Sendable {
     /// The peers' estimated in-flight counts (R), as of `advancedAt`.
     private var remoteInFlight: [SIMD8<Float>]
     private var advancedAt: Duration = .zero
-    /// R + a and the targets, kept so that a refresh allocates nothing.
+    /// Each backend's existing load (R + a in the formulas above), stored so that a refresh does not allocate.
     private var filled: [SIMD8<Float>]
     private var shares: [SIMD8<Float>]
     private var rate: Double = 0
@@ -95,7 +95,7 @@ package struct WaterFilling: Sendable {
     private var order: MemberRanks
     private var rotation: UInt64 = 0
 
-    /// Live members that share new work, this node included.
+    /// The number of live members that accept new work, including this node.
     package private(set) var nodeCount = 1
     /// This node's rank at each backend (``MemberRanks``), by configured index.
     package private(set) var ranks: [Int]

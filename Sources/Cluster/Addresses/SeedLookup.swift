@@ -47,7 +47,7 @@ final class SeedLookup: Sendable {
 
     /// Resolves the seeds.
     ///
-    /// Fails with ``ClusterError/ended`` after ``close()``.
+    /// Fails with a ``ClusterError`` after ``close()``.
     func look(up seeds: [ClusterSettings.Seed]) -> EventLoopFuture<SeedTable.LookupResult> {
         let promise = self.eventLoop.makePromise(of: SeedTable.LookupResult.self)
         let id: Int? = self.state.withLockedValue { state in

@@ -68,6 +68,6 @@ package struct ClusterReport: Sendable {
     package var overrides: [BackendOverride]
     /// Received and sent traffic since the start; always the same entries, in the same order.
     package var traffic: [TrafficCount]
-    /// The number of senders whose packet counters are remembered against replays.
+    /// The number of senders for which replay protection state is kept.
     package var rememberedSenders: Int
 }

@@ -46,7 +46,7 @@ enum MemberLinkProblem: String, CaseIterable {
             guard let problem = Self(of: member) else { return nil }
             var text = problem.message(of: member.address)
             if isLocalPort, let local {
-                text = "cannot be reached over UDP, like all others: open \(local.address.text) for UDP, on this host"
+                text = "cannot be reached over UDP, nor can any member: open \(local.address.text) for UDP on this host"
             }
             return .init(name: member.identity.name, kind: problem.rawValue, message: text)
         }

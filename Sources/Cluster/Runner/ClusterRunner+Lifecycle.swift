@@ -5,7 +5,7 @@ import NIOCore
 
 /// Startup and shutdown.
 extension ClusterRunner {
-    /// Attempts to find a port that is free for both transports.
+    /// The number of attempts to find a port that is free for both UDP and TCP.
     private static let portAttempts = 16
     /// The delay before reopening a failed socket.
     private static let reopenDelay = TimeAmount.seconds(1)
@@ -40,7 +40,7 @@ extension ClusterRunner {
         }
     }
 
-    /// The UDP socket was closed by an error: opens it again.
+    /// Reopens the UDP socket after an error closed it.
     func socketClosed() {
         guard self.lifecycle == .running || self.lifecycle == .left, let address = self.socket?.localAddress else {
             return

@@ -33,7 +33,7 @@ extension ClusterRunner {
 
     /// Queries the named live members, or all if `names` is nil, and returns their replies sorted by name.
     ///
-    /// `waitsLonger` extends the timeout to as long as members keep a connection open.
+    /// `usesLongTimeout` extends the timeout to as long as members keep a connection open.
     func queryPeers(_ question: [UInt8], of names: Set<String>?, waitsLonger: Bool = false) -> EventLoopFuture<
         [PeerQueryReply]
     > {

@@ -97,7 +97,7 @@ extension ClusterRunner {
         self.log.write(
             .seedsUnreachable,
             .error,
-            "cluster.address cannot reach any seed; [::] reaches all",
+            "cluster.address cannot reach any seed: bind it to [::] to use both IPv4 and IPv6",
             bound,
             now: self.now
         )

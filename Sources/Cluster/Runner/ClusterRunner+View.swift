@@ -37,7 +37,7 @@ extension ClusterRunner {
         self.hooks.onJoined()
     }
 
-    /// Whether no other member is known to live, though there are seeds.
+    /// Whether seeds are configured but no other live member is known.
     var isAlone: Bool { !self.settings.seeds.isEmpty && (self.view?.live.count ?? 1) <= 1 }
 
     /// Whether there are seeds on other hosts, or seeds that cannot be looked up.

@@ -55,7 +55,7 @@ final class ClusterRunner: @unchecked Sendable {
     /// The latest load and message time of each member in the last view, by name.
     var memberLoads: [String: MemberLoad] = [:]
     var isJoined = false
-    /// How often connections were closed without a response, by the members' addresses.
+    /// The number of connections that were closed without a response, by member address.
     var missingResponses: [PeerAddress: Int] = [:]
     var contacts: SeedDiagnostics
     /// The seed problems that were last logged.
@@ -65,7 +65,7 @@ final class ClusterRunner: @unchecked Sendable {
     var localLoad = LoadReport()
     var traffic = TrafficCounters()
     var log: DeduplicatingLog
-    /// Callers that wait for the results of a path survey.
+    /// Callers waiting for the result of a connectivity survey.
     var surveys: [EventLoopPromise<ConnectivitySurveyResult?>] = []
     /// Callers waiting for a peer DNS lookup.
     var nameWaiters: [PeerLookupResult.Question: [EventLoopPromise<PeerLookupResult?>]] = [:]

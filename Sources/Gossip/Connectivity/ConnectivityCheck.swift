@@ -31,7 +31,9 @@ struct ConnectivityCheck: Sendable {
     private static let streamsMax = 6
     /// The time between two steps.
     private static let stepInterval = Duration.milliseconds(50)
-    /// The time after which the check ends; what was not found out by then stays unknown.
+    /// The overall timeout.
+    ///
+    /// Paths without a result by then stay unknown.
     private static let timeout = Duration.seconds(10)
     /// The maximum number of surveys that share one check.
     private static let surveysMax = 16

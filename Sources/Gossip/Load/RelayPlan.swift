@@ -31,7 +31,9 @@ struct RelayPlan: Sendable {
         phase = Int(truncatingIfNeeded: table.entries[0].nameHash &>> 33)
     }
 
-    /// One member of each segment for a tick; this can be slot 0, the node itself.
+    /// Returns the member table index of each segment's relay for a tick.
+    ///
+    /// Index 0 is this node.
     func relays(tick: UInt64) -> [Int] {
         let turn = phase + Int(truncatingIfNeeded: tick & 0x7FFF_FFFF)
         return segments.filter { !$0.isEmpty }.map { $0[turn % $0.count] }

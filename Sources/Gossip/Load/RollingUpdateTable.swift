@@ -10,13 +10,16 @@ struct RollingUpdateTable: Sendable {
         var zerosSent = 0
     }
 
-    /// How often a vanished key is sent as 0, once in each round: with 10 % packet loss all ten are lost in one of ten billion
-    /// cases.
+    /// How many times a removed key is sent as 0, once per round.
+    ///
+    /// With 10 % packet loss, the chance of losing all ten is 1 in 10^10.
     static let zerosSentMax = 10
     /// How many entries ahead a key is looked for before the slower search through a dictionary.
     private static let lookahead = 4
     private var entries: [Entry] = []
-    /// Entries whose keys were in the last update; vanished ones follow.
+    /// The number of entries whose keys were in the last update.
+    ///
+    /// Removed entries are stored after them.
     private var currentCount = 0
     private var cursor = 0
 

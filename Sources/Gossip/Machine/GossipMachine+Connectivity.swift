@@ -42,7 +42,9 @@ extension GossipMachine {
         continueCheck()
     }
 
-    /// Responds to another member's path request with the results so far; the first request begins the check.
+    /// Responds to a connectivity request with the results so far.
+    ///
+    /// The first request starts the check.
     mutating func respondToConnectivityRequest(_ request: ConnectivityRequest) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)
         writer.pathResponse(findPaths(for: request))
@@ -93,7 +95,7 @@ extension GossipMachine {
             check.paths[index].pings.append(sequence)
             var writer = PayloadWriter(limit: settings.payloadMax)
             writer.ping(Ping(sequence: sequence, target: check.paths[index].peer.target))
-            // As long as the longest packet: a path that only passes short packets does not count as working.
+            // Pad to the maximum size: a path that passes only small packets does not count as working.
             writer.pad(to: settings.payloadMax)
             send(writer, to: check.paths[index].peer.address)
         }

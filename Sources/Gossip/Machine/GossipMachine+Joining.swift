@@ -88,7 +88,7 @@ extension GossipMachine {
         effects.append(.alone)
     }
 
-    /// The cluster's state was fetched, or there is no other node to fetch it from.
+    /// Completes the join, once the cluster's state was fetched or no other node exists.
     mutating func becomeJoined() {
         guard !isJoined, lifecycle == .running else { return }
         isJoined = true

@@ -76,7 +76,7 @@ extension GossipMachine {
         return true
     }
 
-    /// The TCP connection of a link check has ended.
+    /// Records the result of a link check's TCP probe.
     mutating func endLinkStream(_ id: UInt64, isAnswered: Bool) {
         guard let index = links.checks.firstIndex(where: { $0.exchange == id }) else { return }
         links.checks[index].exchange = nil
@@ -141,7 +141,7 @@ extension GossipMachine {
         send(writer, to: table.entries[slot].address)
     }
 
-    /// A member reports that its TCP connections to this node fail.
+    /// Handles a member's report that its TCP connections to this node fail.
     mutating func receiveTCPBlocked(from sender: MemberIdentity) {
         guard case .live = table.status(of: sender) else { return }
         let isKnown = links.tcpBlockedAt.map { time - $0 < Self.tcpBlockedExpiry } ?? false

@@ -7,15 +7,14 @@ private struct ReconnectTarget {
 
 /// Partition recovery: dead members, and seeds without a live member, are pinged round-robin indefinitely.
 extension GossipMachine {
-    /// For how long members that have left are pinged: restarts and upgrades take less.
+    /// How long members that have left are still pinged, which covers a restart or an upgrade.
     private static let leftRetryWindow = Duration.seconds(600)
     /// Members that were alive within this time are likelier to come back than others.
     private static let recentWindow = Duration.seconds(600)
 
-    /// Pings one of the likely addresses and one of the others.
+    /// Pings one seed or recently live member, and one member that died earlier.
     ///
-    /// Seeds and members that were alive recently have a rotation of their own. So after a partition it does not matter how many
-    /// members died on the days before.
+    /// The two groups rotate separately, so long-dead members do not delay recovery from a partition.
     mutating func reconnectNext() {
         timers.reconnect = time + settings.reconnectInterval
         let seedTargets = absentSeeds().map { ReconnectTarget(address: $0, slot: nil) }

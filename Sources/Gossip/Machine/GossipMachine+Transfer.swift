@@ -4,7 +4,8 @@ extension GossipMachine {
     /// The runner reports the end of an exchange within ``GossipSettings/exchangeTimeout``; after this many timeouts without a
     /// report it counts as failed.
     private static let exchangeTimeoutFactor = 3
-    /// A merge that changed more members than this spreads only the sender's record for gossip: the others know the rest already.
+    /// If a merge changes more members than this, only the sender's record is gossiped, since peers already know the
+    /// rest.
     private static let mergedMembersMax = 8
 
     /// The contents of a payload that came over TCP, apart from the state that was merged.
@@ -20,7 +21,7 @@ extension GossipMachine {
         var nameResponses: [PeerLookupResult.Question: PeerLookupResult] = [:]
         var certificateRequest: [UInt8]?
         var certificates: [UInt8]?
-        /// The digest over the additions in the payload.
+        /// The hash of the payload's backend additions and removals.
         var additions: UInt64 = 0
         var isMalformed = false
     }

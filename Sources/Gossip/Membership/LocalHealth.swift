@@ -14,7 +14,7 @@ struct LocalHealth: Sendable, Equatable {
     /// The factor for the probe period and timeouts: 1 is healthy.
     var multiplier: Int { score + 1 }
 
-    /// A probe succeeded, or was not needed since the member was heard.
+    /// Records that a probe succeeded, or was skipped because the member was seen recently.
     mutating func succeed() {
         if score > 0 { score -= 1 }
     }

@@ -1,6 +1,8 @@
 import Base
 
-/// The members, each in a slot that it keeps as long as it is remembered; slot 0 is the node itself.
+/// The known members.
+///
+/// A member's slot is its index in the table, which is stable until it is purged. Slot 0 is this node.
 struct MemberTable: Sendable {
     /// The membership status of a packet's sender.
     enum SenderStatus: Sendable, Equatable {
@@ -21,7 +23,7 @@ struct MemberTable: Sendable {
     var entries: [MemberEntry]
     /// Slots of the live members, without the node's own.
     private(set) var live: [Int] = []
-    /// Changes whenever ``living`` does.
+    /// Incremented whenever the set of live members changes.
     private(set) var liveVersion: UInt64 = 0
     /// A hash over all records that does not depend on their order; a suspect counts as alive.
     private(set) var digest: UInt64 = 0

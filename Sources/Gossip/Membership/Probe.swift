@@ -4,11 +4,11 @@ struct Probe: Sendable {
     enum Stage: Sendable, Equatable {
         /// Waiting for the ack to a direct ping.
         ///
-        /// Followed by `indirect` or `stream`.
+        /// Followed by `indirect` or `tcp`.
         case direct
         /// Waiting for the members that ping on this node's behalf.
         ///
-        /// Followed by `stream`.
+        /// Followed by `tcp`.
         case indirect
         /// Waiting for the TCP probe, the last attempt.
         case stream

@@ -30,11 +30,8 @@ struct Suspicion: Sendable {
 
     /// The suspicion timeout: max - (max - min) * log(C + 1) / log(K + 1).
     ///
-    /// - Parameters:
-    ///   - confirmations: C, the number of accusations after the first.
-    ///   - enough: K, the number of confirmations that yield the minimum. Zero yields it immediately.
-    ///   - range: The minimum and maximum timeout.
-    /// - Returns: The timeout, measured from the first accusation.
+    /// C is the number of accusations after the first, and K the number that yields the minimum. If K is 0, the result
+    /// is the minimum. The timeout is measured from the first accusation.
     static func timeout(confirmations: Int, enough: Int, range: ClosedRange<Duration>) -> Duration {
         guard enough > 0 else { return range.lowerBound }
         let share = Logarithm.binary(confirmations + 1) / Logarithm.binary(enough + 1)

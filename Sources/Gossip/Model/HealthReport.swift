@@ -3,7 +3,7 @@ package struct HealthReport: Sendable, Equatable {
     package var key: BackendKey
     /// Whether the backend is up by the member's thresholds.
     package var isUp: Bool
-    /// Results in a row that agree with ``isUp``.
+    /// The number of consecutive check results that agree with ``isUp``.
     package var streak: UInt16
     /// Milliseconds since the member last checked the backend.
     ///

@@ -65,7 +65,7 @@ package struct LoadReport: Sendable, Equatable {
     package var rates: [PoolRate]
     /// Exchanges in flight at the member, over all pools.
     package var inFlight: UInt32
-    /// Client connections open at the member that came from sockets which the instances of its host share.
+    /// The member's open client connections that were accepted from sockets shared by its host's instances.
     package var connections: UInt32
     /// One plus the total connections accepted from shared sockets, modulo 2^32 and skipping 0.
     ///

@@ -28,8 +28,9 @@ extension MemberIdentity {
     private static let reclaimMultiple: UInt64 = 8
     /// The number of epochs that a node may choose from: two nodes that take one name back at the same time need different ones.
     private static let reclaimChoices: UInt64 = 64
-    /// How much later the epoch may be, in milliseconds: until the newcomer hears of the older node, that node may have met other
-    /// newcomers.
+    /// How far a reclaiming epoch may be ahead of the newcomer's, in milliseconds.
+    ///
+    /// The older node may have reclaimed the name from other newcomers in the meantime.
     private static let distanceMax: UInt64 = 10_000
 
     /// The epoch of a process that begins at a moment, in milliseconds since 1970.
