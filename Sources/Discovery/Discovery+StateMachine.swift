@@ -64,7 +64,7 @@ extension Discovery {
         /// How long a pool keeps its backends while hosts of the new ones are looked up: otherwise it could be empty meanwhile.
         private static let partialGracePeriod = Duration.seconds(3)
 
-        /// The lists that pools need, as far as they are known.
+        /// The latest discovery results: DNS records, and backend lists from files and URLs.
         private(set) var lists: DiscoveredLists
         private var pools: [String: WatchedPool] = [:]
         /// The pools as they are configured, and as they were last reported.

@@ -50,7 +50,7 @@ package final class Discovery: Sendable {
         self.initialLookupTimeout = initialLookupTimeout
     }
 
-    /// The pools of a configuration as they are before anything is looked up.
+    /// Applies a configuration without waiting for lookups, and returns it with the backends known so far.
     package func unresolved(_ configuration: Configuration) -> Configuration {
         // Lookups may begin from now on.
         _ = remote.apply(configuration)

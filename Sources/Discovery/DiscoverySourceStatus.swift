@@ -1,4 +1,4 @@
-/// The state of a list that some of a pool's backends are made from.
+/// The status of one source of a pool's backends: a hostname, an SRV name, a file or a URL.
 package struct DiscoverySourceStatus: Sendable, Equatable {
     package enum Kind: String, Sendable {
         /// The addresses of a host name.

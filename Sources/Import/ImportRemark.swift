@@ -68,7 +68,9 @@ struct RemarkGroup {
     var first: ImportRemark
     private var others: [ImportRemark] = []
 
-    /// The directives; all but the first without their values.
+    /// The directives as a comma-separated list.
+    ///
+    /// All but the first omit their arguments.
     var directives: String {
         var names = [first.directive]
         for other in others {

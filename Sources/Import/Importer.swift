@@ -86,7 +86,7 @@ package struct Importer {
         do throws(UnreadableFile) {
             return SourceFile(name: path, bytes: try environment.bytes(of: path))
         } catch {
-            let reason = if case .failure(let reason) = error { reason } else { "is a directory; name the files in it" }
+            let reason = if case .failure(let reason) = error { reason } else { "is a directory; specify its files instead" }
             throw Failure(lines: ["\(path):1: error: cannot be read: \(reason)"])
         }
     }

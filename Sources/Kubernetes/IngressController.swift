@@ -54,9 +54,9 @@ package final class IngressController: Sendable {
     private struct State {
         /// The ports in use, by the key of each Service that they depend on.
         var ports: [String: Set<ServicePort>] = [:]
-        /// The ports of the latest translation.
+        /// The Service ports that the latest translation uses.
         ///
-        /// `unneeded` has those that only older pools use.
+        /// `obsoletePorts` has those that only older pools use.
         var needed = ShardedTable<KubernetesTranslation.PortUse>()
         var unneeded: Set<ServicePort> = []
         /// The keys of the served Ingresses.

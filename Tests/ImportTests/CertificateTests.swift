@@ -35,13 +35,13 @@ import Testing
             imported.yaml.contains("- match: {host: b.example}\n        respond: {status: 403}"),
             "\(imported.yaml)"
         )
-        #expect(imported.remarks == ["2 refused ssl_verify_client on"])
+        #expect(imported.remarks == ["2 denied ssl_verify_client on"])
     }
 
     @Test("reports a missing certificate even if the listener has another")
     func oneMissing() throws {
         let imported = try sites("", "ssl_certificate /gone.pem; ssl_certificate_key /gone.key;")
-        #expect(imported.remarks == ["1 absent /gone.pem", "1 absent /gone.key"])
+        #expect(imported.remarks == ["1 fileMissing /gone.pem", "1 fileMissing /gone.key"])
     }
 
     /// The first route of a listener that has lost its TLS.

@@ -29,7 +29,7 @@ import Testing
             }
             """
         )
-        #expect(imported.remarks == ["10 missing limit_conn all 100"])
+        #expect(imported.remarks == ["10 notImported limit_conn all 100"])
         let listeners = imported.configuration.listeners
         let limits = listeners[0].routes.compactMap(\.clientLimit)
         #expect(limits.map(\.connections) == [1, 5, 20], "\(imported.yaml)")

@@ -101,7 +101,7 @@ import Testing
         #expect(try !imported(host: host).yaml.contains("cors"))
         let imported = try imported(host: host, filters: "[{name: envoy.filters.http.cors}]")
         #expect(imported.yaml.contains(#"origins: ["https://*.a.example", "http://*.a.example"]"#), "\(imported.yaml)")
-        #expect(imported.remarks.map { $0.hasSuffix("missing cors") } == [true])
+        #expect(imported.remarks.map { $0.hasSuffix("notImported cors") } == [true])
     }
 
     @Test("imports DNS servers")
@@ -119,7 +119,7 @@ import Testing
         let address = "{socket_address: {address: 0.0.0.0, port_value: 81\(socket)}}"
         let imported = try Imported("listeners: [{address: \(address), \(field)}]", "envoy.yaml", from: .envoy)
         #expect(!imported.yaml.contains("0.0.0.0"), "\(imported.yaml)")
-        #expect(imported.remarks == ["1 missing \(named)"])
+        #expect(imported.remarks == ["1 notImported \(named)"])
     }
 
     @Test("keeps require_tls and the PROXY protocol")
@@ -205,7 +205,7 @@ import Testing
     func shares() throws {
         let shares = "[{name: a, weight: 1}, {name: auth, weight: 1, request_headers_to_remove: [x-a]}]"
         let imported = try imported(routes: "[{match: {prefix: /}, route: {weighted_clusters: {clusters: \(shares)}}}]")
-        #expect(imported.remarks.map { $0.hasSuffix("missing request_headers_to_remove") } == [true])
+        #expect(imported.remarks.map { $0.hasSuffix("notImported request_headers_to_remove") } == [true])
     }
 
     @Test("a domain with a wildcard port becomes a host match")
@@ -240,7 +240,7 @@ import Testing
     func guardedConnections() throws {
         let imported = try imported(network: "{name: envoy.filters.network.rbac}")
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}\n"), "\(imported.yaml)")
-        #expect(imported.remarks.map { $0.hasSuffix("refused envoy.filters.network.rbac") } == [true])
+        #expect(imported.remarks.map { $0.hasSuffix("denied envoy.filters.network.rbac") } == [true])
     }
 
     @Test("virtual host headers override route headers by default", arguments: [false, true])
@@ -271,7 +271,7 @@ import Testing
     @Test("reports per-filter configuration on a virtual host")
     func filtersOfHost() throws {
         let imported = try imported(host: "domains: ['*'], typed_per_filter_config: {local_ratelimit: {a: b}}")
-        #expect(imported.remarks.map { $0.hasSuffix("missing local_ratelimit") } == [true])
+        #expect(imported.remarks.map { $0.hasSuffix("notImported local_ratelimit") } == [true])
     }
 
     @Test("an unanchored regex rewrites the middle of a path")

@@ -30,7 +30,7 @@ import Testing
         let imported = try site("http-request deny if { path /no }", backend: "\(rule)\n    server a 10.0.0.1:80")
         let statuses = imported.yaml.matches(of: /status: (\d+)/).map { String($0.output.1) }
         #expect(statuses == ["403", "501"] && !imported.yaml.contains("pool: app"), "\(imported.yaml)")
-        #expect(imported.remarks == ["8 unserved \(rule.replacing("\\ ", with: " "))"])
+        #expect(imported.remarks == ["8 returns501 \(rule.replacing("\\ ", with: " "))"])
         let old = try site("", backend: "reqrep ^([^\\ ]*)\\ /old[0-9]*\\ (.*) \\1\\ /\\ \\2\n    server a 10.0.0.1:80")
         #expect(
             old.yaml.contains(#"path_regex: "/old.*"}"#),
@@ -62,7 +62,7 @@ import Testing
         let removed = try site("option forwardfor\n    http-request del-header X-Forwarded-For")
         #expect(!removed.yaml.contains("remove"), "\(removed.yaml)")
         let several = try site("http-request del-header X-Internal- -m beg")
-        #expect(several.remarks == ["4 missing http-request del-header X-Internal- -m beg"])
+        #expect(several.remarks == ["4 notImported http-request del-header X-Internal- -m beg"])
     }
 
     @Test(
@@ -135,6 +135,6 @@ import Testing
         )
         let routes = imported.configuration.listeners[0].routes
         #expect(routes.map { $0.authentication == nil } == [false, true], "\(imported.yaml)")
-        #expect(imported.remarks.map { $0.contains("missing listen web") } == [true])
+        #expect(imported.remarks.map { $0.contains("notImported listen web") } == [true])
     }
 }

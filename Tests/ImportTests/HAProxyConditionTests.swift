@@ -62,7 +62,7 @@ import Testing
     func environment() throws {
         let imported = try site("use_backend other if { path_beg \"$PREFIX\" }")
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 501}"), "\(imported.yaml)")
-        #expect(imported.remarks.contains { $0.contains("missing $PREFIX") })
+        #expect(imported.remarks.contains { $0.contains("notImported $PREFIX") })
     }
 
     @Test("hdr_cnt on WebSocket headers becomes a presence test")

@@ -25,7 +25,7 @@ import Testing
             imported.yaml.contains("- match: \(match)\n        respond: {status: 501}\n      - pool: app"),
             "\(imported.yaml)"
         )
-        #expect(imported.remarks == ["8 unserved stats uri \(uri)"])
+        #expect(imported.remarks == ["8 returns501 stats uri \(uri)"])
     }
 
     @Test(
@@ -78,7 +78,7 @@ import Testing
         let imported = try site(
             "http-request set-var(txn.a) path\nhttp-request \(rule)\nuse_backend other if { var(txn.a) -m str /a }"
         )
-        #expect(imported.remarks.contains { $0.contains("unserved use_backend") }, "\(imported.remarks)")
+        #expect(imported.remarks.contains { $0.contains("returns501 use_backend") }, "\(imported.remarks)")
     }
 
     @Test("later conditions see the rewritten prefix")
@@ -99,7 +99,7 @@ import Testing
             backend: "http-request deny if { path /admin }\n\(Self.server)"
         )
         #expect(imported.yaml.contains("501") && !imported.yaml.contains("rewrite"), "\(imported.yaml)")
-        #expect(imported.remarks.map { $0.hasPrefix("4 unserved http-request replace-path") } == [true])
+        #expect(imported.remarks.map { $0.hasPrefix("4 returns501 http-request replace-path") } == [true])
     }
 
     @Test(

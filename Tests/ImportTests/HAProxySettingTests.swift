@@ -57,7 +57,7 @@ import Testing
     @Test("reports an unsupported bind address")
     func addresses() throws {
         let imported = try site("bind abns@front")
-        #expect(imported.remarks == ["4 missing bind abns@front"])
+        #expect(imported.remarks == ["4 notImported bind abns@front"])
         #expect(imported.configuration.listeners.count == 1)
     }
 
@@ -88,7 +88,7 @@ import Testing
             #expect(imported.yaml.contains("match: {client: 10.9.0.0/16}\n        respond: {status: 403}"), "\(rule)")
         }
         let unknown = try site("tcp-request content lua.look")
-        #expect(unknown.remarks == ["4 missing tcp-request content lua.look"])
+        #expect(unknown.remarks == ["4 notImported tcp-request content lua.look"])
     }
 
     @Test("global TLS options apply to each listener and server")

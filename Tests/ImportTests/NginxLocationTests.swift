@@ -25,7 +25,7 @@ import Testing
     func placesBesideBackend() throws {
         let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")
         #expect(closed.yaml.contains("routes:\n      - respond: {status: 501}"), "\(closed.yaml)")
-        #expect(closed.remarks == ["1 unserved try_files $uri =404"])
+        #expect(closed.remarks == ["1 returns501 try_files $uri =404"])
         let led = try server(
             "location / { try_files $uri @b; proxy_pass http://10.0.0.1; } location @b { proxy_pass http://10.0.0.2; }"
         )
@@ -129,7 +129,7 @@ import Testing
     @Test("reports an invalid setting on a generated route")
     func refusedSetting() throws {
         let imported = try server("add_header \"a b\" c always;")
-        #expect(imported.remarks.map { $0.contains("missing listeners.http.routes[0].response_headers") } == [true])
+        #expect(imported.remarks.map { $0.contains("notImported listeners.http.routes[0].response_headers") } == [true])
     }
 
     @Test("a server keeps its other names if one is invalid")

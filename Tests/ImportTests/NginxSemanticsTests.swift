@@ -115,7 +115,7 @@ import Testing
         let (_, unused) = try routes("\(directive) location / { proxy_pass http://10.0.0.1; }")
         #expect(unused.configuration.resolver.servers == [] && unused.remarks == [])
         let (_, unknown) = try routes("resolver ns.example; set $app a; location / { proxy_pass http://$app; }")
-        #expect(unknown.remarks == ["1 missing resolver ns.example"])
+        #expect(unknown.remarks == ["1 notImported resolver ns.example"])
     }
 
     @Test(
@@ -166,7 +166,7 @@ import Testing
     )
     func loops(locations: String) throws {
         let (_, imported) = try routes("root /srv/www; \(locations)")
-        #expect(imported.remarks.contains { $0.contains("unserved") }, "\(imported.remarks)")
+        #expect(imported.remarks.contains { $0.contains("returns501") }, "\(imported.remarks)")
     }
 
     @Test("a redirect for /old/ leaves /old to its location")

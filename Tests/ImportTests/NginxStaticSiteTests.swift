@@ -63,7 +63,7 @@ import Testing
         let last = try #require(try routes(of: imported).last)
         guard case .respond(let response) = last.target else { return #expect(Bool(false), "\(imported.yaml)") }
         #expect(last.files?.tryPaths == ["${path}"] && response.status == 501)
-        #expect(imported.remarks.contains("1 unserved try_files $uri /index.php?$args"))
+        #expect(imported.remarks.contains("1 returns501 try_files $uri /index.php?$args"))
     }
 
     @Test("directory requests go to the fallback if try_files omits them")
@@ -145,7 +145,7 @@ import Testing
             $0.files?.directory == directory && $0.rewrite.path == .whole(path)
         }
         #expect(route?.target == .respond(Route.notFoundResponse), "\(imported.yaml)")
-        #expect(!imported.remarks.contains { $0.contains("unserved") }, "\(imported.remarks)")
+        #expect(!imported.remarks.contains { $0.contains("returns501") }, "\(imported.remarks)")
     }
 
     @Test(
@@ -158,7 +158,7 @@ import Testing
     func unknownPaths(location: String) throws {
         let imported = try site(location)
         #expect(imported.yaml.contains("status: 501"), "\(imported.yaml)")
-        #expect(imported.remarks.contains { $0.contains("unserved") })
+        #expect(imported.remarks.contains { $0.contains("returns501") })
     }
 
     @Test("reports redirects that index and fallback pages bypass")
@@ -215,7 +215,7 @@ import Testing
                 $0.files != nil && $0.match.path == nil || $0.match.path == .prefix("/pub")
             }
         )
-        #expect(imported.remarks.contains("1 missing autoindex on"), "\(imported.remarks)")
+        #expect(imported.remarks.contains("1 notImported autoindex on"), "\(imported.remarks)")
     }
 
     @Test("dotfiles need no remark if nginx also denies them")

@@ -22,7 +22,7 @@ import Testing
         #expect(imported.yaml.contains("match: {path_regex: \"/a{2}\"}"))
         #expect(imported.yaml.contains(#"body: 'a "b" ; #c'"#))
         #expect(imported.yaml.contains("response_headers: {add: {X: \"${host}x\"}}"))
-        #expect(imported.remarks == ["5 unserved content_by_lua_block"])
+        #expect(imported.remarks == ["5 returns501 content_by_lua_block"])
     }
 
     @Test(
@@ -39,7 +39,7 @@ import Testing
         let file = "include a.conf;\nserver { listen 81; location / { proxy_pass http://app; } }"
         let imported = try nginx("http { include a.conf; }", others: ["/etc/nginx/a.conf": file])
         #expect(imported.configuration.listeners.count == 1)
-        #expect(imported.remarks == ["1 missing include a.conf"])
+        #expect(imported.remarks == ["1 notImported include a.conf"])
     }
 
     @Test("resolves includes by glob and next to a copy of the main file")
@@ -57,7 +57,7 @@ import Testing
             imported.configuration.listeners.map(\.address) == [.ip("0.0.0.0", port: 81), .ip("0.0.0.0", port: 82)]
         )
         #expect(imported.configuration.pools.count == 1)
-        #expect(imported.remarks == ["1 missing include gone.conf"])
+        #expect(imported.remarks == ["1 notImported include gone.conf"])
     }
 
     @Test("routes servers on one address by host, most specific first")

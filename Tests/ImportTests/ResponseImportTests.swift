@@ -53,8 +53,8 @@ import Testing
         )
         #expect(imported.yaml.contains("error_pages: {503: /errors/app/sorry.json}"), "\(imported.yaml)")
         #expect(imported.outcome.text.contains("FILE MISSING: error_pages: {404: /usr/share/nginx/html/gone.html}"))
-        let missing = ["8 missing error_page 502 @other", "9 missing error_page 403 =200 /a.html"]
-        #expect(imported.remarks == ["1 absent /usr/share/nginx/html/gone.html"] + missing)
+        let missing = ["8 notImported error_page 502 @other", "9 notImported error_page 403 =200 /a.html"]
+        #expect(imported.remarks == ["1 fileMissing /usr/share/nginx/html/gone.html"] + missing)
     }
 
     @Test(
@@ -81,9 +81,9 @@ import Testing
             ("proxy_redirect off;", "rewrite_back: false", nil),
             ("proxy_redirect off; proxy_set_header Host a.internal;", "rewrite_back: false", nil),
             ("proxy_redirect http://a/ /b/;", "rewrite_back: {locations: {\"http://a/\": /b/}}", nil),
-            ("proxy_redirect ~^/a /b;", nil, "1 missing proxy_redirect ~^/a /b"),
+            ("proxy_redirect ~^/a /b;", nil, "1 notImported proxy_redirect ~^/a /b"),
             (
-                "proxy_cookie_path / \"/; Secure\";", nil, "1 missing proxy_cookie_path / /; Secure"
+                "proxy_cookie_path / \"/; Secure\";", nil, "1 notImported proxy_cookie_path / /; Secure"
             ),
             ("proxy_cookie_domain a.internal b.example;", "cookie_domains: {a.internal: b.example}", nil),
         ] as [(String, String?, String?)]

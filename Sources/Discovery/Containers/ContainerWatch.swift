@@ -133,7 +133,7 @@ package struct ContainerWatch: Sendable {
             let (parts, failures) = self.reader.fragments(of: containers)
             publish(SourceState(fragments: parts, diagnostics: failures, watchError: eventsError))
         }
-        // The request for events may go on for a minute.
+        // Check for cancellation first, because the event request may stay open for a minute.
         guard !Task.isCancelled, case .response(let status, _, _) = await events.value, status != 200 else {
             return .ended
         }
@@ -165,7 +165,7 @@ extension ListFetchResult {
     /// An error message whose implied subject is the engine.
     fileprivate func errorMessage(of path: String) -> String {
         switch self {
-        case .response(let status, _, _): "responded to GET \(path) with status \(status); allow it in the socket proxy"
+        case .response(let status, _, _): "responded to GET \(path) with status \(status); allow this request in the socket proxy"
         case .failed(let reason): "did not respond: \(reason)"
         }
     }

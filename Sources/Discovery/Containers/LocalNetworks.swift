@@ -7,7 +7,7 @@ struct LocalNetworks: Sendable {
     /// The kernel's routing table.
     static let path = "/proc/net/route"
 
-    /// Addresses and masks, the first octet in the highest bits.
+    /// The network addresses and masks, with the first octet in the most significant bits.
     private let networks: [(address: UInt32, mask: UInt32)]
 
     /// Parses the kernel's routing table.

@@ -35,7 +35,7 @@ package struct BackendFile: Sendable {
         // Pipes and devices can neither be read twice nor be watched.
         guard status.st_mode & S_IFMT == S_IFREG else {
             let kind = status.st_mode & S_IFMT == S_IFDIR ? "a directory" : "a pipe or a device"
-            result = .failed(reason: "is \(kind); give the path of a file")
+            result = .failed(reason: "is \(kind); the path must be a regular file")
             return
         }
         do throws(ReadFailure) {

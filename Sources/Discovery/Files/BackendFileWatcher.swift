@@ -13,7 +13,7 @@ final class BackendFileWatcher: Sendable {
 
     /// How long a recently written file has to stay unchanged before it is read, since the writer may not have finished.
     private static let settleTime = Duration.milliseconds(50)
-    /// After this time it is read even if it keeps changing.
+    /// The time after which a file is read even if it keeps changing.
     private static let maxSettleTime = Duration.seconds(1)
 
     /// A file that is being written, or was recently.

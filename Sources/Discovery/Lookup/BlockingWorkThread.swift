@@ -43,7 +43,7 @@ final class BlockingWorkThread: Sendable {
                 return index != nil
             }
             if isForgotten { return nil }
-            // A caller has just taken it from the list, so its work is about to come.
+            // A caller has just taken this thread from the idle list and is about to assign work.
             wakeup.wait()
         }
         return pendingWork.withLock { pendingWork in

@@ -64,7 +64,7 @@ final class DNSClient: Sendable {
     private func updateAndWake(_ change: (inout Inbox) -> Void) {
         inbox.withLock { inbox in
             change(&inbox)
-            // Written while the lock is held, because the thread closes the descriptor after it has seen the end.
+            // Write under the lock, because the thread closes the descriptor once it sees `isStopped`.
             var one: UInt64 = 1
             _ = write(wakeupDescriptor, &one, MemoryLayout<UInt64>.size)
         }

@@ -130,7 +130,7 @@ extension Resolver {
         }
         if let failure { return .failed(reason: failure) }
         let lifetime = lifetimes.filter { $0 > .zero }.min() ?? Self.defaultTTL
-        return .none(reason: "DNS has no \(what) for it", lifetime: lifetime)
+        return .none(reason: "DNS has no \(what) for this name", lifetime: lifetime)
     }
 
     /// Asks for IPv4 and IPv6 addresses at the same time.

@@ -63,7 +63,7 @@ final class RemoteListFetcher: Sendable {
     /// - Returns: The list or the error, and the maximum delay until the next request.
     func refresh(at listKey: RemoteListKey) async -> (answer: DiscoveryResult<BackendListEntry>, interval: Duration) {
         var last = (
-            answer: DiscoveryResult<BackendListEntry>.failed(reason: "no pool needs it"), interval: Duration.seconds(1)
+            answer: DiscoveryResult<BackendListEntry>.failed(reason: "no pool uses this list"), interval: Duration.seconds(1)
         )
         while let before = known.withLock({ $0[listKey] }) {
             let (answer, version) = await download(to: before)
@@ -75,7 +75,7 @@ final class RemoteListFetcher: Sendable {
                 known[listKey] = CacheEntry(list: before.list, version: version, answer: answer)
                 return true
             }
-            // Otherwise a reload has changed how it is fetched, or it is not needed any more.
+            // If the entry is not current, a reload changed or removed the list during the download.
             if isCurrent { break }
         }
         return last

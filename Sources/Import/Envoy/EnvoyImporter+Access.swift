@@ -14,7 +14,7 @@ extension EnvoyImporter {
     ) -> [RoutingStep] {
         let hasAuth = jwtConfig != nil || ImportSanitizer.authKeys.contains { listener.settings[$0] != nil }
         guard !hasAuth else {
-            return denyAll(filter, "only one authentication method is supported: check others in the backend")
+            return denyAll(filter, "a listener supports one authentication method: move this one to the backend")
         }
         switch name {
         case "jwt_authn":
@@ -52,7 +52,7 @@ extension EnvoyImporter {
             return rejection(
                 narrow.key,
                 narrow.line,
-                "any certificate from the CA is accepted: check it in the backend"
+                "Apus accepts any client certificate from the CA: check its identity in the backend"
             )
         }
         let authorities = chains.compactMap { checks($0)?["trusted_ca", "filename"]?.text }
@@ -65,7 +65,7 @@ extension EnvoyImporter {
         }
         guard isRequired(chain), !chains.allSatisfy(isRequired), !authorities.isEmpty else { return [] }
         listener.settings["tls.client_certificates.mode"] = "optional"
-        let advice = "clients without a certificate are denied after the handshake; with protocol: tcp, all are"
+        let advice = "Apus denies clients without a certificate after the handshake; a TCP route denies all clients"
         remarks.add(.changed, "require_client_certificate", at: position(chain.line), advice)
         return [generatedMaps.requireClientCertificate(status: 403)]
     }

@@ -174,7 +174,7 @@ extension EnvoyImporter {
             tls["verify"] = "false"
         }
         for entry in checks?.entries ?? [] where !["trusted_ca", "max_verify_depth"].contains(entry.key) {
-            let advice = "a backend's certificate is verified by tls.ca and tls.server_name alone"
+            let advice = "Apus verifies backend certificates only against tls.ca and tls.server_name"
             pool.comments.append(remarks.add(.missing, entry.key, at: position(entry.line), advice))
         }
         tls["server_name"] = context["sni"]?.text.map { .text($0) }

@@ -44,7 +44,7 @@ extension EnvoyImporter {
                     listener.settings["timeouts.idle"] = config["idle_timeout"]?.duration ?? "1h"
                     let shares = config["weighted_clusters", "clusters"]?.elements ?? []
                     if shares.count > 1 {
-                        let advice = "all connections go to the first cluster"
+                        let advice = "Apus sends all connections to the first cluster"
                         remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
                     }
                     if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
@@ -95,7 +95,7 @@ extension EnvoyImporter {
                 }
                 return .condition(.client, networks.map { .exact(CIDRNotation.normalized($0)) })
             default:
-                remarks.add(.unserved, entry.key, at: position(entry.line), "add a listener for it")
+                remarks.add(.unserved, entry.key, at: position(entry.line), "unsupported match: add a separate listener")
                 return .unknown(entry.key)
             }
         }
@@ -207,7 +207,7 @@ extension EnvoyImporter {
                 .missing,
                 "xff_num_trusted_hops",
                 at: position(hops.line),
-                "name the proxies under trusted_proxies"
+                "list the downstream proxies in trusted_proxies"
             )
         }
         if manager["server_header_transformation"]?.text ?? "OVERWRITE" == "OVERWRITE" {

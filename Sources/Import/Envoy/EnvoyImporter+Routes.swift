@@ -20,7 +20,7 @@ extension EnvoyImporter {
             var steps: [RoutingStep] = []
             if let required = host["require_tls"], required.text != "NONE" {
                 if required.text != "ALL" {
-                    remarks.add(.changed, "require_tls", at: position(required.line), "internal clients need TLS, too")
+                    remarks.add(.changed, "require_tls", at: position(required.line), "Apus also requires TLS for internal clients")
                 }
                 var route = ImportedRoute(target: Settings())
                 route.target["redirect.scheme"] = "https"
@@ -80,7 +80,7 @@ extension EnvoyImporter {
         // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
         let when = condition(document["match"], allowsPartialSegment: route.captures.groups != nil)
         if when.hasUnknown, !route.deniesRequests {
-            let advice = "its match has no equivalent: add a route"
+            let advice = "the match has no equivalent in Apus: add the route manually"
             let comment = remarks.add(.unserved, "match", at: position(document.line), advice)
             return .route(when, .unserved(comment))
         }
@@ -130,7 +130,7 @@ extension EnvoyImporter {
         }
         for header in match["headers"]?.elements ?? [] {
             guard let patterns = Self.matcherPatterns(header), let name = header["name"]?.text else {
-                remarks.add(.missing, "headers", at: position(header.line), "set match.headers")
+                remarks.add(.missing, "headers", at: position(header.line), "unsupported matcher: set match.headers")
                 parts.append(.unknown("headers"))
                 continue
             }

@@ -33,7 +33,7 @@ struct HAProxyHealthCheck {
         }
         for other in servers where other.isChecked && other.checkOptions != server.checkOptions {
             let text = "check of server \(other.name)"
-            remarks.add(.changed, text, at: other.line.position, "a pool has one health_check: that of \(server.name)")
+            remarks.add(.changed, text, at: other.line.position, "the whole pool uses the health check of \(server.name)")
         }
         self.settings = settings
     }
@@ -55,13 +55,13 @@ struct HAProxyHealthCheck {
     }
 
     private func fallBackToTCPCheck(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
-        let advice = "health checks only open a connection, because the pool does not use TLS"
+        let advice = "Apus health checks only open a connection, because the pool does not use TLS"
         remarks.add(.changed, "check-ssl of server \(server.name)", at: server.line.position, advice)
         for key in ["method", "path", "host", "headers", "expected_statuses", "send", "expect"] { settings[key] = nil }
         settings["type"] = "tcp"
     }
 
-    /// `option httpchk [METHOD] [URI] [VERSION [FIELDS]]` and `http-check send`.
+    /// Translates `option httpchk [METHOD] [URI] [VERSION [HEADERS]]` and `http-check send` into check settings.
     private static func request(_ line: HAProxyLine, _ section: HAProxySection) -> Settings {
         var settings = Settings()
         var method = line.arguments.count > 1 ? line.arguments[0] : nil
@@ -126,7 +126,7 @@ struct HAProxyHealthCheck {
         let expected = section.all("tcp-check expect")
         guard let last = expected.last else { return }
         guard let response = bytes(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
-            remarks.add(.changed, last.text, at: last.position, "health checks only open a connection")
+            remarks.add(.changed, last.text, at: last.position, "Apus health checks only open a connection")
             return
         }
         let sent = section.lines.filter { $0.name.hasPrefix("tcp-check send") }.compactMap { line in

@@ -28,7 +28,7 @@ extension HAProxyImporter {
         for line in section.all("bind") where HAProxyBind.all(line.arguments).isEmpty {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
-                isQUIC ? ValueConversion.http3Advice : "Apus listens on addresses with a port, and on Unix sockets"
+                isQUIC ? ValueConversion.http3Advice : "the address must have a port or be a Unix socket"
             remarks.add(isQUIC ? .changed : .missing, line.text, at: line.position, advice)
         }
         let kind = section.listenerKind
@@ -127,7 +127,7 @@ extension HAProxyImporter {
             let when = rules.conditions.condition(of: line)
             guard !when.hasUnknown else {
                 // The matching requests are unknown, so they must not fall through to another backend.
-                let advice = "its condition has no equivalent: add a match"
+                let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
                 routing.append(.route(when, .unserved(remarks.add(.unserved, line.text, at: line.position, advice))))
                 continue
             }

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// `backend` sections, and the servers of `listen` sections.
+// Imports `backend` sections, and the servers of `listen` sections, as pools.
 
 extension HAProxyImporter {
     /// The name of the pool that a section becomes.
@@ -167,7 +167,7 @@ extension HAProxyImporter {
                     break
                 }
                 pool.comments.append(
-                    remarks.add(.changed, balance.text, at: balance.position, "round robin is used instead")
+                    remarks.add(.changed, balance.text, at: balance.position, "unsupported algorithm: Apus uses round robin")
                 )
             }
         }
@@ -184,7 +184,7 @@ extension HAProxyImporter {
             case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
             case .header(let name): Self.setHashKey("header", name, &pool)
             default:
-                pool.comments.append(remarks.add(.missing, stick.text, at: stick.position, "set sticky, or hash_key"))
+                pool.comments.append(remarks.add(.missing, stick.text, at: stick.position, "set 'sticky' or 'hash_key'"))
             }
         }
     }
@@ -192,8 +192,8 @@ extension HAProxyImporter {
     /// Reports the `balance` options that are ignored.
     private func readBalanceOptions(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
         guard let balance = section.last("balance") else { return }
-        let parts = ["len": "the whole path is hashed", "depth": "the whole path is hashed"]
-            .merging(["check_post": "body parameters are ignored", "use_domain_only": "the whole host is hashed"]) {
+        let parts = ["len": "Apus hashes the whole path", "depth": "Apus hashes the whole path"]
+            .merging(["check_post": "body parameters are ignored", "use_domain_only": "Apus hashes the whole host"]) {
                 $1
             }
         for word in balance.arguments.dropFirst() {

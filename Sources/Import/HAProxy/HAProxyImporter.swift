@@ -192,11 +192,11 @@ final class HAProxyImporter {
         let targets = global.all("log")
         if let target = targets.first, let address = target.arguments.first {
             for other in targets.dropFirst() where other.arguments.first != address {
-                remarks.add(.missing, other.text, at: other.position, "logs go to one syslog server")
+                remarks.add(.missing, other.text, at: other.position, "Apus supports only one syslog server")
             }
             let isStandard = ["stdout", "stderr"].contains(address)
             if logs { site.settings["log.access"] = isStandard ? "stdout" : "syslog" }
-            // HAProxy's options stand between: len, format, sample.
+            // Options such as len, format and sample may come between the address and the facility.
             let facility = target.arguments.dropFirst().first {
                 $0.hasPrefix("local") || ["daemon", "user"].contains($0)
             }

@@ -6,7 +6,7 @@ struct HAProxyLine: Hashable {
     var words: [String]
     var position: FilePosition
 
-    /// The keyword, with the next word where the two belong together.
+    /// The keyword, which may consist of two words, such as `timeout server`.
     var name: String {
         let count = HAProxyKeywordTable.compoundKeywords.contains(words[0]) && words.count > 1 ? 2 : 1
         // Keywords such as set-var(txn.x) have an argument in parentheses.

@@ -157,7 +157,7 @@ extension HAProxyRules {
                 .changed,
                 line.text,
                 at: line.position,
-                "the value is compared as a whole, also where it has commas"
+                "Apus matches the whole header value, not each comma-separated element"
             )
         }
         let name = words[0].lowercased()

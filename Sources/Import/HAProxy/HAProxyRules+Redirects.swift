@@ -11,7 +11,7 @@ extension HAProxyRules {
         // A line break would start additional headers.
         if (value("location") ?? value("prefix"))?.contains("\\n") ?? false {
             return .unserved(
-                remarks.add(.unserved, line.text, at: line.position, "add a route with redirect and these headers")
+                remarks.add(.unserved, line.text, at: line.position, "add a route with 'redirect' and these headers")
             )
         }
         if let scheme = value("scheme") {
@@ -31,7 +31,7 @@ extension HAProxyRules {
             value("set-cookie").map { "\($0); path=/;" }
             ?? value("clear-cookie").map { "\($0.hasSuffix("=") ? $0 : $0 + "="); path=/; Max-Age=0;" }
         if let cookie { route?.settings[["response_headers", "add", "Set-Cookie"]] = .text(cookie) }
-        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.position, "add a route with redirect"))
+        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.position, "add a route with 'redirect'"))
     }
 
     /// A redirect to a URL or path, which may contain Apus variables.

@@ -160,7 +160,7 @@ struct HAProxyRules {
         var route = route
         route.origin = line.origin
         guard when.hasUnknown else { return route }
-        let advice = "its condition has no equivalent: add a match"
+        let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
         let comment = remarks.add(route.deniesRequests ? .refused : .unserved, line.text, at: line.position, advice)
         guard route.deniesRequests else { return .unserved(comment) }
         route.comments.append(comment)
@@ -264,7 +264,7 @@ struct HAProxyRules {
         default: break
         }
         if let name = HAProxyTemplate.name(of: fetch, maps) { return .text("${\(name)}") }
-        remarks.add(.changed, line.text, at: line.position, "the client IP is used as the key instead")
+        remarks.add(.changed, line.text, at: line.position, "unsupported key: Apus uses the client IP")
         return "client_ip"
     }
 
@@ -280,7 +280,7 @@ struct HAProxyRules {
         case "http-request reject", "http-request silent-drop":
             return .status(
                 403,
-                comments: [remarks.add(.changed, line.text, at: line.position, "clients get a 403 response")]
+                comments: [remarks.add(.changed, line.text, at: line.position, "Apus responds with 403 instead")]
             )
         case "block": return .status(403)
         case "http-request deny", "http-request tarpit":

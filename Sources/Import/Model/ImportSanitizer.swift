@@ -15,7 +15,7 @@ struct ImportSanitizer {
     func sanitize(_ site: inout ImportedConfig) -> [String] {
         for _ in 0..<Self.maxPasses {
             let errors = errors(in: site)
-            // Later errors of a list are handled first, so that the indices in the others stay right.
+            // Go in reverse, so that removing a list element does not shift the indices in the remaining errors.
             for error in errors.reversed() { removeInvalid(error, from: &site) }
             if errors.isEmpty { return [] }
             site.finish(remarks)

@@ -46,7 +46,7 @@ extension ImportedConfig {
             let missing = Setting.mapping(tls.settings).texts.filter { $0.hasPrefix("/") && !exists($0) }
             let closed = listeners[index].disabledMessage
             for path in missing { report(path, "\(closed): copy the file here and import again") }
-            if missing.isEmpty { report("certificate", "\(closed): name a file for it and import again") }
+            if missing.isEmpty { report("certificate", "\(closed): set a certificate file and import again") }
             listeners[index].disable(without: tls)
         }
         for index in listeners.indices {

@@ -38,7 +38,7 @@ extension ImportedConfig {
             pools[index].comments.append(
                 isSnippet
                     ? "PLACEHOLDER: the source has no backends; add their addresses here."
-                    : "PLACEHOLDER: no request goes here; a configuration has at least one pool."
+                    : "PLACEHOLDER: no request goes here; a configuration must have at least one pool."
             )
         }
         if listeners.isEmpty {

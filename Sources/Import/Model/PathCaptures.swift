@@ -13,7 +13,7 @@ extension ImportedRoute {
     mutating func preserveCaptures() {
         let groups = referencesGroups ? captures.groups : nil
         if let prefix = captures.prefix {
-            // The expression with the other groups comes first.
+            // The capture regex is prepended below, so the group for the rest of the path is numbered after its groups.
             let number = groups.map { RegexCaptureGroups.count(in: $0) + 1 } ?? 1
             for path in [["rewrite"], ["redirect"]] { preservePrefixRewrite(prefix, at: path, asGroup: number) }
         }

@@ -4,7 +4,7 @@ import ApusConfiguration
 struct SyslogTarget {
     /// A host with a port if there is one, or the path of a socket.
     var address: String
-    /// `local0` and so on.
+    /// The syslog facility, such as `local0`.
     var facility: String?
     /// The program's name in each message.
     var tag: String?

@@ -7,7 +7,7 @@ extension NginxImporter {
     /// The steps that deny unauthorized clients and send the rest to the content handler.
     func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let steps = requiringAuth(unauthenticatedContent(block, in: scope, location: location), in: scope)
-        // Other methods may need a password, or have a backend of their own.
+        // Methods that `limit_except` does not list may have separate authentication or a separate backend.
         guard let limit = scope.limit, let own = limit.block,
             Self.hasHandler(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
         else { return steps }
@@ -28,7 +28,7 @@ extension NginxImporter {
         if hasTryFiles, let tried = scope.tryFiles,
             redirectDepth >= Self.maxRedirectDepth || fallbackLocation(after: tried, in: scope) == nil
         {
-            let advice = "nginx proxied only requests for existing files: add a route with pool to proxy all"
+            let advice = "nginx proxied only requests for existing files: add a route with 'pool' to proxy all"
             let comment = remarks.add(.unserved, tried.text, at: tried.position, advice)
             return steps + [.route(.constant(true), .unserved(comment))]
         }
@@ -64,7 +64,7 @@ extension NginxImporter {
                 .changed,
                 tried.text,
                 at: tried.position,
-                "files are not checked: all requests go to the fallback"
+                "Apus does not check whether these files exist: all requests go to the fallback"
             )
             return steps + all
         }
@@ -88,7 +88,7 @@ extension NginxImporter {
     /// A 501 step for static files that cannot be imported, or for an unsupported handler.
     private func unserved(_ directive: NginxDirective) -> RoutingStep {
         let isFiles = ["root", "alias", "index", "try_files", "autoindex"].contains(directive.name)
-        let reason = isFiles ? "Apus would serve other files" : "unsupported handler"
+        let reason = isFiles ? "Apus would serve different files than nginx" : "unsupported handler"
         let advice = "\(reason): keep it in nginx on a separate port and proxy to it"
         var route = ImportedRoute.unserved(remarks.add(.unserved, directive.text, at: directive.position, advice))
         route.origin = directive.origin

@@ -213,7 +213,7 @@ extension NginxImporter {
                     .missing,
                     "\(candidate) of \(directive.text)",
                     at: directive.position,
-                    "this path is not tried"
+                    "Apus skips this try_files path"
                 )
             }
             return isKnown

@@ -200,7 +200,7 @@ extension NginxImporter {
             return
         }
         guard let value = Self.expiry(expires) else {
-            remarks.add(.missing, expires.text, at: expires.position, "set expires to a duration in response_rules")
+            remarks.add(.missing, expires.text, at: expires.position, "set 'expires' to a duration in response_rules")
             return
         }
         if status == nil {

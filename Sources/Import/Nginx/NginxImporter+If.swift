@@ -44,7 +44,7 @@ extension NginxImporter {
         }
         guard when.hasUnknown else { return [.group(when, Self.commented(steps.steps, comments))] }
         // The condition is unsupported, so the matching requests are unknown.
-        let advice = "add a route with a match for it"
+        let advice = "unsupported condition: add a route with an equivalent 'match'"
         let comment = remarks.add(restricts ? .refused : .unserved, directive.text, at: directive.position, advice)
         let responses =
             restricts ? Self.commented(steps.steps, [comment]) : [.route(.constant(true), .unserved(comment))]

@@ -34,7 +34,7 @@ extension NginxImporter {
             if found == nil {
                 found = settings
             } else {
-                remarks.add(.missing, limit.text, at: limit.position, "a route has one client_limit")
+                remarks.add(.missing, limit.text, at: limit.position, "Apus supports only one client_limit per route")
             }
         }
         return found.map { .mapping($0) }

@@ -89,7 +89,7 @@ extension NginxImporter {
                 return
             }
             pool.comments.append(
-                remarks.add(.changed, hash.text, at: hash.position, "the client IP is used as the key instead")
+                remarks.add(.changed, hash.text, at: hash.position, "unsupported key: Apus uses the client IP")
             )
         }
     }

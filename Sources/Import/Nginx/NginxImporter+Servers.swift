@@ -23,7 +23,7 @@ extension NginxImporter {
             }
         }
         for address in addresses {
-            // [::] stands for the addresses of IPv4, too.
+            // In Apus, a listener on [::] also accepts IPv4 clients.
             let both = "[::]:" + address.dropFirst("0.0.0.0:".count)
             if address.hasPrefix("0.0.0.0:"), let others = entries[both] {
                 let own = entries.removeValue(forKey: address) ?? []

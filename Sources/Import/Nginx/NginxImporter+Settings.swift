@@ -104,7 +104,7 @@ extension NginxImporter {
         let limits = scope.isOn("limit_req_dry_run") ? [] : scope.all("limit_req")
         guard let limit = limits.first else { return nil }
         for other in limits.dropFirst() {
-            remarks.add(.missing, other.text, at: other.position, "a route has one rate_limit")
+            remarks.add(.missing, other.text, at: other.position, "Apus supports only one rate_limit per route")
         }
         reportLimitStatus("limit_req_status", of: limit, in: scope)
         func value(_ key: String, of directive: NginxDirective) -> String? {
@@ -134,7 +134,7 @@ extension NginxImporter {
                     .changed,
                     definition.text,
                     at: definition.position,
-                    "the client IP is used as the key instead"
+                    "unsupported key: Apus uses the client IP"
                 )
             }
             settings["key"] = .text(key ?? "client_ip")

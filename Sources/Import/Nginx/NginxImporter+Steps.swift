@@ -133,7 +133,7 @@ extension NginxImporter {
         in scope: inout NginxScope,
         location: NginxLocation?
     ) -> (steps: [RoutingStep], isOver: Bool) {
-        // nginx runs none of them for methods that the block's `limit_except` does not name.
+        // nginx skips these directives for methods that the block's `limit_except` does not list.
         if let limit = block.last(where: { $0.name == "limit_except" }) {
             let named = rewritePhase(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
             return ([.group(limit.methods, named.steps)], false)
@@ -169,7 +169,7 @@ extension NginxImporter {
         case 444:
             route = .status(
                 403,
-                comments: [remarks.add(.changed, directive.text, at: directive.position, "clients get a 403 response")]
+                comments: [remarks.add(.changed, directive.text, at: directive.position, "Apus responds with 403 instead")]
             )
         case let status:
             route = .status(max(status, 200))

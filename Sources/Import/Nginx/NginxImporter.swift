@@ -115,7 +115,7 @@ final class NginxImporter {
                     include.text,
                     at: include.position,
                     includeStack.contains(identity)
-                        ? "the file includes itself" : "no more than 10000 files are included"
+                        ? "the file includes itself" : "the limit of 10000 included files is exceeded"
                 )
                 continue
             }
@@ -174,11 +174,11 @@ final class NginxImporter {
         if routes.contains(where: { $0.target["files"] != nil }) {
             all += [
                 "directories without an index page are treated as not found instead of 403",
-                "a path that ends in / gets its index page also where try_files has no $uri/",
+                "a path that ends in / gets its index page even if try_files has no $uri/",
                 "directory redirects are relative",
                 "files use current media types, such as text/javascript",
                 "range responses have Accept-Ranges", "a 412 has Last-Modified",
-                "other methods than GET and HEAD get 405 for missing files, too",
+                "methods other than GET and HEAD get 405 for missing files, too",
             ]
             if !http.flatMap(\.descendants).contains(where: { $0.name == "if_modified_since" }) {
                 all.append("an If-Modified-Since later than the file's date gets 304")

@@ -110,7 +110,7 @@ struct NginxTemplate {
     /// With `keepsQuery`, the query is kept by default.
     func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
         guard let target = scope.singleValue(target, keepsTables: true) else { return nil }
-        // A map may have whole URLs.
+        // The map's value may be a complete URL, so the target cannot be split into components.
         if let first = NginxVariable.first(in: target, where: { scope.map(of: $0) != nil }),
             first.range.lowerBound == target.startIndex
         {

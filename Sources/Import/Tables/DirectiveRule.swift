@@ -2,8 +2,8 @@ import ApusConfiguration
 
 /// Specifies how a directive is imported.
 ///
-/// ``NginxDirectiveTable``, ``HAProxyKeywordTable`` and ``EnvoyFieldTable`` have one rule per directive. When Apus gains a feature, its
-/// directives move from `missing` or `refused` to `key`.
+/// ``NginxDirectiveTable``, ``HAProxyKeywordTable`` and ``EnvoyFieldTable`` have one rule per directive. When Apus
+/// gains a feature, its directives move from `notImported` or `denied` to `mappedKey`.
 enum DirectiveRule: Sendable {
     /// The value maps directly to an Apus key.
     case key(Owner, String, ValueConversion)
@@ -61,7 +61,7 @@ enum DirectiveRule: Sendable {
         }
     }
 
-    /// The section that has the key.
+    /// The Apus configuration section that a mapped key belongs to.
     enum Owner {
         case site, listener, pool, route
     }
@@ -74,7 +74,7 @@ struct ValueConversion: Sendable {
     /// The maximum number of attempts per request.
     static let maxAttempts = 5
     /// The remark for a source that allows more attempts.
-    static let attemptAdvice = "a request is tried \(maxAttempts) times at most, the first one included"
+    static let attemptAdvice = "Apus tries a request \(maxAttempts) times at most, including the first attempt"
     /// The remark for HTTP/3, which needs a UDP port that the package does not open by default.
     static let http3Advice = "clients use HTTP/2 until you set http3: true for the listener"
 

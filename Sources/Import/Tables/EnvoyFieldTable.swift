@@ -100,7 +100,7 @@ enum EnvoyFieldTable {
         .with(["false"], .unneeded("off is the Apus default"), else: .changed(difference))
     }
 
-    private static let attempts = on("no attempt count header is sent")
+    private static let attempts = on("Apus sends no attempt count header")
     private static let runtime = DirectiveRule.missing("runtime overrides are ignored; only static values apply")
     private static let hello = DirectiveRule.missing("set timeouts.head for the listener")
 
@@ -111,7 +111,7 @@ enum EnvoyFieldTable {
         "listener.bind_to_port": .with(
             ["false"],
             .missing("listener skipped: Apus cannot hand connections to another listener"),
-            else: .unneeded("each listener has its port")
+            else: .unneeded("every Apus listener binds its port")
         ),
         "listener.listener_filters_timeout": hello, "listener.continue_on_listener_filters_timeout": hello,
         "http_connection_manager.preserve_external_request_id": on(
@@ -154,9 +154,9 @@ enum EnvoyFieldTable {
         "http_connection_manager.server_name": .missing("set response_headers.set with Server"),
         "http_connection_manager.forward_client_cert_details": .changed(certificate),
         "http_connection_manager.set_current_client_cert_details": .changed(certificate),
-        "cluster.cluster_type": .missing("name the backends in the pool"),
+        "cluster.cluster_type": .missing("list the backends in the pool"),
         "cluster.lb_subset_config": .missing("add a pool for each subset"),
-        "cluster.load_balancing_policy": .missing("set algorithm"),
+        "cluster.load_balancing_policy": .missing("set 'algorithm' for the pool"),
     ]
 
     /// The rules for HTTP filters, by the last component of the filter name.
@@ -165,11 +165,11 @@ enum EnvoyFieldTable {
         "cors": .handled, "jwt_authn": .handled, "ext_authz": .handled, "basic_auth": .handled,
         "compressor": .handled,
         "gzip": .handled,
-        "decompressor": .missing("bodies are forwarded unchanged"),
+        "decompressor": .missing("Apus forwards bodies unchanged"),
         "grpc_web": .missing("handle gRPC-Web in the backend"), "lua": .refused("scripting is not supported"),
         "wasm": .refused("scripting is not supported"), "golang": .refused("scripting is not supported"),
         "ratelimit": .missing("set rate_limit"), "fault": .missing("fault injection is not supported"),
-        "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("set mirror for the routes"),
+        "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("set 'mirror' for the routes"),
         "grpc_stats": .unneeded("metrics already include gRPC calls"),
         "grpc_http1_bridge": .missing("clients must use gRPC over HTTP/2"),
         "original_src": .missing("set send_proxy for the pool"),

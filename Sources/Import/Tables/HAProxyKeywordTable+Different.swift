@@ -2,9 +2,9 @@
 
 extension HAProxyKeywordTable {
     private static let code = "scripting is not supported"
-    private static let bodies = "bodies are forwarded unchanged"
+    private static let bodies = "Apus forwards bodies unchanged"
     private static let errors = "clients get the default or backend error pages; set error_pages"
-    private static let connection = "health checks only open a connection"
+    private static let connection = "Apus health checks only open a connection"
     private static let responses = "set response_rules for the routes"
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
     private static let names = "list the backends in a pool; their names are re-resolved"
@@ -33,14 +33,14 @@ extension HAProxyKeywordTable {
     }
 
     static let differences: [String: DirectiveRule] = [
-        "nbproc": .changed("a node has a thread for each core; start more instances for more processes"),
+        "nbproc": .changed("Apus runs one thread per core; start more instances for more processes"),
         "debug": .changed("set log.level: debug"), "limited-quic": .changed(ValueConversion.http3Advice),
         "log-steps": .changed("the access log has one line for each request, at its end"),
-        "prealloc-fd": .changed("the table of open files grows as it is needed"),
-        "option forceclose": .changed("connections are kept alive between requests"),
+        "prealloc-fd": .changed("Apus does not preallocate file descriptors"),
+        "option forceclose": .changed("Apus keeps connections alive between requests"),
         "option http-use-htx": .changed("the HTTP parser is not configurable"),
         "redispatch": .changed("failed connections are always retried on another backend"),
-        "unique-id-header": .handled, "unique-id-format": .changed("request IDs are random"),
+        "unique-id-header": .handled, "unique-id-format": .changed("Apus generates random request IDs"),
         "errorfiles": .missing(errors), "errorloc": .missing(errors), "errorloc302": .missing(errors),
         "errorloc303": .missing(errors), "http-error": .missing(errors),
         "filter": .byArguments { words in
@@ -65,84 +65,84 @@ extension HAProxyKeywordTable {
         "option transparent": .missing("Apus connects from its own address"),
         "option http_proxy": .missing("Apus is not a forward proxy"),
         "option checkcache": .missing("responses with cookies are forwarded even if cacheable"),
-        "option accept-invalid-http-request": .changed("invalid requests get 400"),
-        "option accept-unsafe-violations-in-http-request": .changed("invalid requests get 400"),
+        "option accept-invalid-http-request": .changed("Apus rejects invalid requests with 400"),
+        "option accept-unsafe-violations-in-http-request": .changed("Apus rejects invalid requests with 400"),
         "option accept-invalid-http-response": .changed("invalid responses become 502"),
         "option accept-unsafe-violations-in-http-response": .changed("invalid responses become 502"),
-        "source": .missing("the kernel chooses the source address"),
-        "dispatch": .missing("name the backends in a pool"), "disabled": .missing("leave the section out"),
+        "source": .missing("Apus lets the kernel choose the source address"),
+        "dispatch": .missing("list the backends in a pool"), "disabled": .missing("remove the disabled section and import again"),
         "email-alert": .missing("alert on apus_backend_up in Prometheus"),
         "rate-limit": .missing("set rate_limit for the listener"),
-        "force-persist": .missing("a drained backend keeps its clients"),
-        "ignore-persist": .missing("add a pool without sticky for these routes"),
+        "force-persist": .missing("in Apus, a drained backend keeps its sticky clients"),
+        "ignore-persist": .missing("add a pool without 'sticky' for these routes"),
         "use-fcgi-app": .missing("only HTTP backends are supported"),
-        "http-request set-method": .missing("methods are forwarded unchanged"),
+        "http-request set-method": .missing("Apus forwards the request method unchanged"),
         "http-request cache-use": .missing(cache), "http-response cache-store": .missing(cache),
         "http-request set-dst": .missing(names), "http-request set-dst-port": .missing(names),
         "http-request do-resolve": .missing(names),
-        "http-request set-timeout": .missing("set timeouts for the route"),
+        "http-request set-timeout": .missing("set 'timeouts' for the route"),
         "http-request early-hint": .missing("backends may send 103 themselves"),
         "http-request set-priority-class": .missing("queued requests are served in arrival order"),
         "http-request set-priority-offset": .missing("queued requests are served in arrival order"),
         "http-request send-spoe-group": .refused(
             "SPOE is not supported: set forward_auth, or handle this in the backend"
         ),
-        "http-response silent-drop": .refused("responses cannot be denied: reject in the backend"),
+        "http-response silent-drop": .refused("Apus cannot deny responses: reject in the backend"),
         "http-response send-spoe-group": .missing("SPOE is not supported"),
-        "http-request set-src-port": .missing("the client's port is that of its connection"),
+        "http-request set-src-port": .missing("Apus takes the client port from the connection"),
         "http-send-name-header": .missing("the server name is not sent to backends"),
         "tcp-check send-lf": .changed(connection), "tcp-check send-binary-lf": .changed(connection),
-        "http-request ot-group": .missing("set traces"), "http-response ot-group": .missing("set traces"),
-        "http-after-response ot-group": .missing("set traces"),
-        "http-response deny": .refused("responses cannot be denied: reject in the backend"),
+        "http-request ot-group": .missing("configure 'traces' instead"), "http-response ot-group": .missing("configure 'traces' instead"),
+        "http-after-response ot-group": .missing("configure 'traces' instead"),
+        "http-response deny": .refused("Apus cannot deny responses: reject in the backend"),
         "http-response return": .missing(responses), "http-response redirect": .missing(responses),
         "http-response allow": .missing(responses), "http-after-response allow": .missing(responses),
-        "rsprep": .missing(responses), "rspirep": .missing(responses), "rspdeny": .refused("reject in the backend"),
-        "rspideny": .refused("reject in the backend"),
-        "reqdeny": .refused("add a route with respond"), "reqideny": .refused("add a route with respond"),
-        "reqtarpit": .refused("add a route with respond"), "reqitarpit": .refused("add a route with respond"),
-        "reqallow": .missing("add a route"), "reqpass": .missing("add a route"),
+        "rsprep": .missing(responses), "rspirep": .missing(responses), "rspdeny": .refused("Apus cannot deny responses: reject in the backend"),
+        "rspideny": .refused("Apus cannot deny responses: reject in the backend"),
+        "reqdeny": .refused("add a route with 'respond'"), "reqideny": .refused("add a route with 'respond'"),
+        "reqtarpit": .refused("add a route with 'respond'"), "reqitarpit": .refused("add a route with 'respond'"),
+        "reqallow": .missing("add a route for these requests"), "reqpass": .missing("add a route for these requests"),
         "setenv": .missing(environment), "presetenv": .missing(environment), "resetenv": .missing(environment),
         "unsetenv": .missing(environment),
         "default-path": .missing("use absolute paths and import again"),
         "unix-bind": .missing(socketFile), "dispatch-timeout": .missing("set timeouts.connect for the pool"),
-        "harden.reject-privileged-ports.tcp": .missing("clients may come from any port"),
+        "harden.reject-privileged-ports.tcp": .missing("Apus accepts clients from any source port"),
         "hash-balance-factor": .with(
             ["0"],
             .unneeded("0 means unbounded"),
-            else: .changed("a key stays on its backend regardless of load")
+            else: .changed("Apus keeps a hash key on its backend regardless of load")
         ),
         "http-request set-tos": .missing(packets), "http-request set-mark": .missing(packets),
         "http-response set-tos": .missing(packets), "http-response set-mark": .missing(packets),
-        "option prefer-last-server": .changed("each request is balanced separately; set sticky for the pool"),
+        "option prefer-last-server": .changed("each request is balanced separately; set 'sticky' for the pool"),
         "option http-tunnel": .changed("every request on a connection is routed, not only the first"),
         "option disable-h2-upgrade": .changed("HTTP/2 stays enabled"),
-        "timeout tarpit": .changed("clients are denied immediately"),
+        "timeout tarpit": .changed("Apus has no tarpit and denies clients immediately"),
         "timeout client-hs": .missing("set tls.handshakes.timeout"),
         "http-check send-state": .missing("health checks do not send X-Haproxy-Server-State"),
         "option persist": .changed("clients of a backend that is down go to another one"),
-        "persist": .missing("RDP cookies are not supported: set sticky"),
+        "persist": .missing("RDP cookies are not supported: set 'sticky'"),
         "http-request disable-l7-retry": .missing("set retries: off for the routes"),
         "option originalto": .missing("X-Original-To is forwarded but not added: set request_headers"),
         "http-request normalize-uri": .changed(
             "routes match normalized paths; backends get escapes unchanged"
         ),
         "http-request wait-for-body": .missing("set request_buffering: true for the pool"),
-        "http-response wait-for-body": .changed("responses are streamed"),
+        "http-response wait-for-body": .changed("Apus streams responses without waiting for the body"),
         "compression offload": .changed("Accept-Encoding is forwarded, and compressed responses pass through"),
-        "compression direction": .changed("only responses are compressed"),
+        "compression direction": .changed("Apus compresses only responses"),
         "tune.bufsize": .missing(head), "tune.http.maxhdr": .missing(head),
         "ssl-server-verify": .handled, "ssl-dh-param-file": .unneeded("key exchange uses elliptic curves"),
         "ssl-default-bind-options": versions(besides: ["TLSv1.3", "force-tlsv13", "no-tlsv12", "prefer-client-ciphers"]
         ),
         "ssl-default-server-options": versions(besides: []),
         "issuers-chain-path": .missing("append the chain to the certificate file"),
-        "program": .missing("let systemd run it"), "tcp-response content": .missing(bodies),
+        "program": .missing("run the program as a systemd service"), "tcp-response content": .missing(bodies),
     ]
 
     /// Rules by keyword prefix.
     static let prefixRules: [(String, DirectiveRule)] = [
-        ("tune.", .unneeded("buffers and tables grow as they are needed")),
+        ("tune.", .unneeded("Apus grows its buffers and tables as needed")),
         ("ssl-load-", .missing("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(mozilla)),
         ("profiling", .unneeded("only affects profiling")),
@@ -159,7 +159,7 @@ extension HAProxyKeywordTable {
         ("maxconnrate", .missing("set rate_limit for the listener")),
         ("maxsess", .missing("set rate_limit for the listener")),
         ("maxssl", .missing("set max_connections and tls.handshakes for the listener")),
-        ("maxpipes", .unneeded("nothing is spliced")), ("maxcomp", .unneeded("compression has limits of its own")),
-        ("maxzlib", .unneeded("compression has limits of its own")),
+        ("maxpipes", .unneeded("Apus does not use splice(2)")), ("maxcomp", .unneeded("Apus has built-in compression limits")),
+        ("maxzlib", .unneeded("Apus has built-in compression limits")),
     ]
 }

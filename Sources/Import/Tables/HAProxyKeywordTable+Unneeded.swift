@@ -2,12 +2,12 @@
 
 extension HAProxyKeywordTable {
     private static let processes = "systemd and Apus manage processes, users and runtime files"
-    private static let memory = "buffers and tables grow as they are needed"
+    private static let memory = "Apus grows its buffers and tables as needed"
     private static let sending = "only tunes kernel I/O"
     private static let connections = "only affects when idle connections are closed"
     private static let logging = "the access log records every request in full"
     private static let counters = "counters are imported with the rules that use them"
-    private static let statistics = "there is no stats page"
+    private static let statistics = "Apus has no HAProxy stats page"
     private static let checks = "does not affect the health check request"
 
     static let unneeded: [String: DirectiveRule] = Dictionary(

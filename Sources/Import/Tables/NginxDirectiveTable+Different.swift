@@ -2,17 +2,17 @@
 
 extension NginxDirectiveTable {
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
-    private static let bodies = "bodies are forwarded unchanged"
-    private static let counts = "/metrics counts by listener, route and pool"
+    private static let bodies = "Apus forwards bodies unchanged"
+    private static let counts = "Apus reports metrics by listener, route and pool at /metrics"
     private static let slow = "bandwidth limiting is not supported"
     private static let code = "scripting is not supported"
     private static let foreign = "only HTTP backends are supported"
     private static let spans = "set traces.to to the collector's URL"
-    private static let address = "the kernel chooses the source address"
+    private static let address = "Apus lets the kernel choose the source address"
 
     /// The rule for a directive that matters only when on.
     ///
-    /// See `off` for the opposite.
+    /// See `whenOff` for the opposite.
     private static func on(_ rule: DirectiveRule) -> DirectiveRule {
         .with(["off"], .unneeded("off is the Apus default"), else: rule)
     }
@@ -21,7 +21,7 @@ extension NginxDirectiveTable {
     }
 
     static let differences: [String: DirectiveRule] = [
-        "limit_rate": .with(["0"], .unneeded("0 is no limit"), else: .missing(slow)),
+        "limit_rate": .with(["0"], .unneeded("0 means no limit"), else: .missing(slow)),
         "limit_rate_after": .missing(slow),
         "proxy_limit_rate": .missing(slow), "proxy_download_rate": .missing(slow), "proxy_upload_rate": .missing(slow),
         "ssl_ciphers": .changed(mozilla),
@@ -35,8 +35,8 @@ extension NginxDirectiveTable {
         "proxy_ssl_crl": .missing("CRLs are not supported for backends"),
         "grpc_ssl_crl": .missing("CRLs are not supported for backends"),
         "proxy_cookie_flags": .missing("set response_rules that replace set-cookie"),
-        "proxy_set_body": .missing(bodies), "proxy_pass_request_body": off(.changed("bodies are passed on")),
-        "proxy_method": .missing("methods are forwarded unchanged"),
+        "proxy_set_body": .missing(bodies), "proxy_pass_request_body": off(.changed("Apus always forwards request bodies")),
+        "proxy_method": .missing("Apus forwards the request method unchanged"),
         "proxy_bind": .missing(address), "grpc_bind": .missing(address),
         "proxy_ignore_headers": ignored, "grpc_ignore_headers": ignored,
         "grpc_pass_header": .missing("stop removing the header in response_rules"),
@@ -54,13 +54,13 @@ extension NginxDirectiveTable {
         "charset_map": .missing(bodies), "source_charset": .missing(bodies), "charset_types": .handled,
         "override_charset": on(.missing(bodies)), "sub_filter": .missing(bodies), "slice": .missing(cache),
         "gunzip": on(.missing(bodies)), "ssi": on(.missing(bodies)),
-        "add_trailer": .missing("trailers are forwarded unchanged"),
+        "add_trailer": .missing("Apus forwards trailers unchanged"),
         "userid": on(.missing("no user ID cookie is set; set one in the backend")),
-        "post_action": .missing("set mirror for the route"),
+        "post_action": .missing("set 'mirror' for the route"),
         "http3": .changed(ValueConversion.http3Advice),
         "modsecurity": .with(["off"], .missing("Apus has no WAF, so no request is filtered"), else: .refused(filter)),
         "ssl_engine": .missing("keys are read from files, and no engine is used"),
-        "google_perftools_profiles": .missing("no profile is written; perf can make one"),
+        "google_perftools_profiles": .missing("Apus has no built-in profiler: use perf"),
         "preread_buffer_size": .changed("a ClientHello is read up to Apus's own limit"),
         "keepalive_min_timeout": .changed("on shutdown, connections are closed after one idle second"),
         "status_zone": .changed(counts), "status_format": .changed(counts),
@@ -92,11 +92,11 @@ extension NginxDirectiveTable {
         "ssl_conf_command": .changed(mozilla), "proxy_ssl_conf_command": .changed(mozilla),
         "grpc_ssl_conf_command": .changed(mozilla), "ssl_ecdh_curve": .changed(mozilla),
         "grpc_ssl_protocols": .missing("backends use TLS 1.2 or 1.3: set tls.minimum_version for the pool"),
-        "ssl_early_data": on(.changed("requests wait for the end of the handshake")),
+        "ssl_early_data": on(.changed("Apus does not accept TLS early data (0-RTT)")),
         "ssl_stapling": on(.missing("OCSP stapling is not supported")),
         "proxy_ssl_server_name": off(.changed(serverName)), "grpc_ssl_server_name": off(.changed(serverName)),
         "recursive_error_pages": on(.changed("error pages are not recursive")),
-        "msie_refresh": on(.changed("Internet Explorer gets redirects, too")),
+        "msie_refresh": on(.changed("Apus sends normal redirects to Internet Explorer")),
         "gzip_disable": .with(
             ["msie6"],
             .unneeded("only affects obsolete browsers"),
@@ -110,7 +110,7 @@ extension NginxDirectiveTable {
         "real_ip_recursive": off(.changed("all trusted proxy addresses are skipped")),
         "proxy_next_upstream_timeout": retryTime, "grpc_next_upstream_timeout": retryTime,
         "keyval_zone": .missing("add a map with a file, which is read again when it changes"),
-        "upstream_conf": .missing("the admin API changes backends"),
+        "upstream_conf": .missing("use the admin API to change backends"),
         "health_check_timeout": .missing("set health_check.timeout for the pool"),
         "index_redirect": .missing("index pages are sent without a redirect"),
         "brotli_static": .changed("only compressed files that end in .zst or .gz are used"),
@@ -121,11 +121,11 @@ extension NginxDirectiveTable {
     private static let version = "requests to backends use HTTP/1.1"
     private static let stalls = "there is no send timeout: timeouts.idle and timeouts.body end stalled transfers"
     private static let mozilla = "Mozilla's intermediate profile is used; set tls.ciphers to change it"
-    private static let serverName = "SNI is sent to backends"
+    private static let serverName = "Apus still sends SNI to backends"
     private static let compressed = "responses are compressed for all clients that accept it"
     private static let retryTime = DirectiveRule.with(
         ["0"],
-        .unneeded("0 is no limit"),
+        .unneeded("0 means no limit"),
         else: .changed("retries are limited by their count and by timeouts.response")
     )
     private static let ignored = DirectiveRule.byArguments { words in

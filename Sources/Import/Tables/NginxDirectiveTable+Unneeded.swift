@@ -4,7 +4,7 @@ extension NginxDirectiveTable {
     static let shared = "nodes share backend state by gossip"
     static let connections = "only affects when idle connections are closed"
     private static let processes = "systemd and Apus manage processes, users and runtime files"
-    private static let memory = "buffers and tables grow as they are needed"
+    private static let memory = "Apus grows its buffers and tables as needed"
     private static let sending = "only tunes kernel I/O"
     private static let logging = "relevant events are in the node's log"
     private static let handshakes = "TLS follows Mozilla's recommendations, with session resumption"

@@ -35,14 +35,14 @@ struct GatewayListener {
         (self.spec, host) = (spec, GatewayHost(spec.hostname))
         template = spec.isHTTP ? templates.first { $0.isSecure == spec.isSecure }?.name : nil
         guard template != nil else {
-            let why = spec.isHTTP ? "the nodes have no listener for it" : "Apus serves HTTP and HTTPS"
+            let why = spec.isHTTP ? "no Apus listener uses this protocol" : "Apus serves HTTP and HTTPS"
             rejection = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(why)")
             return
         }
         readKinds()
         let others = gateway.listeners.filter { $0.port == spec.port && $0.isHTTP && $0.name != spec.name }
         if let other = others.first(where: { $0.protocol != spec.protocol }) {
-            conflict = GatewayError("ProtocolConflict", "the listener \(other.name) has another protocol on its port")
+            conflict = GatewayError("ProtocolConflict", "the listener \(other.name) uses the same port with another protocol")
         } else if let other = others.first(where: { $0.hostname == spec.hostname }) {
             conflict = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
         }

@@ -12,7 +12,7 @@ extension GatewayRouteBuilder {
         let backends = (spec.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
         let common = backends.first?.filters ?? []
         guard backends.allSatisfy({ $0.filters ?? [] == common }) else {
-            throw .unsupported("its backends have different filters; give all of them the same, or none")
+            throw .unsupported("the rule's backends have different filters; all must have the same filters, or none")
         }
         let filters = (spec.filters ?? []) + common
         let known = [
@@ -90,7 +90,8 @@ extension GatewayRouteBuilder {
     /// The port defaults to that of the given scheme, or else that of the listener.
     static func redirect(to destination: RouteSpec.Destination, at port: ServedGateway.Port) -> Setting {
         var redirect = Settings()
-        // With the listener's own scheme, the route would not match.
+        // Omit a scheme that equals the listener's: Apus skips a scheme redirect for requests that already use that
+        // scheme.
         if let scheme = destination.scheme, scheme != (port.isSecure ? "https" : "http") {
             redirect["scheme"] = .text(scheme)
         }

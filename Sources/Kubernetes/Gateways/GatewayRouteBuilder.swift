@@ -34,7 +34,7 @@ final class GatewayRouteBuilder {
     )
 
     let route: ServedRoute
-    /// See ``ConfigurationFragment/writtenPaths``.
+    /// See ``ConfigurationFragment/originalPaths``.
     var writtenPaths: [String: String] = [:]
     private let checkRegex: (String) -> String?
 

@@ -263,6 +263,6 @@ extension Gateway.Spec {
             )
         }
         guard addresses?.contains(where: { $0.value?.isEmpty == false }) == true else { return nil }
-        return GatewayError("UnsupportedAddress", "a Gateway gets the address of its Service, and cannot choose one")
+        return GatewayError("UnsupportedAddress", "spec.addresses is not supported; a Gateway uses its Service's address")
     }
 }

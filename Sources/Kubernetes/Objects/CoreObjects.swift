@@ -157,7 +157,7 @@ extension EndpointSlice {
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
-        // Nothing reads these, and there are thousands of slices.
+        // Drop the unused UID and timestamp to save memory, because a cluster may have thousands of slices.
         (metadata.uid, metadata.creationTimestamp) = (nil, nil)
         addressType = try fields.decode(String.self, forKey: .addressType)
         ports = try fields.decodeIfPresent([NamedPort].self, forKey: .ports)

@@ -9,23 +9,25 @@ struct IngressReporter {
         var method: String
         var path: String
         var body: any Encodable & Sendable
-        /// The minimum delay before the same report is sent again.
+        /// The minimum delay before the same write is sent again.
         var resendInterval: Duration
     }
 
-    /// Long, so that a conflict with another controller over the status flaps slowly.
+    /// The resend interval for statuses.
+    ///
+    /// It is long, so that a conflict with another controller flaps slowly.
     static let statusInterval = Duration.seconds(60)
     /// Events are resent because the API server expires them after an hour.
     private static let eventInterval = Duration.seconds(1_200)
     static let retryInterval = Duration.seconds(15)
 
     private let source: KubernetesSource
-    /// The earliest time to resend each report, by ID.
+    /// The earliest time to resend each write, by ID.
     private var nextSendTimes: [String: ContinuousClock.Instant] = [:]
 
     init(_ source: KubernetesSource) { self.source = source }
 
-    /// The reports to send now.
+    /// The writes to send now.
     ///
     /// `served` has the keys of the served Ingresses.
     mutating func dueReports(
@@ -48,7 +50,7 @@ struct IngressReporter {
         }
     }
 
-    /// Sends a report and returns the error, if any.
+    /// Sends a write and returns the error, if any.
     mutating func send(_ report: Report, to server: KubernetesClient) async -> APIFailure? {
         nextSendTimes[report.id] = .now + report.resendInterval
         do throws(APIFailure) {

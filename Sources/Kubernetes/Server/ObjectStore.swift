@@ -53,12 +53,12 @@ final class ObjectStore: Sendable {
 
     func hasProblem(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.problem != nil } }
 
-    /// Whether all these kinds were read.
+    /// Whether each of these kinds has been listed at least once.
     func hasSynced(_ kinds: [String]) -> Bool {
         state.withLock { state in kinds.allSatisfy { state.kinds[$0]?.wasSynced == true } }
     }
 
-    /// Whether the server itself keeps all these kinds up to date.
+    /// Whether all these kinds are in sync through a working watch on the API server.
     func isLive(_ kinds: [String]) -> Bool {
         state.withLock { state in
             kinds.allSatisfy { state.kinds[$0].map { $0.wasSynced && !$0.isCopied && $0.problem == nil } ?? false }

@@ -129,7 +129,7 @@ struct ObjectWatch<Object: APIObject>: ResourceWatch {
         let events = EventParser(store: store, version: version ?? "")
         let query = "watch=1&allowWatchBookmarks=true&timeoutSeconds=\(seconds)&resourceVersion=\(version ?? "")"
         defer { version = events.version }
-        // A connection that is silent beyond that time is dead.
+        // If the server has not ended the watch soon after `timeoutSeconds`, the connection is dead.
         _ = try await server.send("GET", path(query), timeout: .seconds(seconds + 10)) { events.read($0) }
         if let failure = events.failure { throw failure }
     }

@@ -85,7 +85,7 @@ enum AnnotationTable {
         ("limit-rate limit-rate-after", .ignored("response bandwidth is not limited")),
         ("mirror-host", .ignored("mirrored requests keep the original Host")),
         ("mirror-request-body", .ignoredIfOff("mirrored requests include the body")),
-        ("proxy-next-upstream-timeout", .ignored("retries are limited by their number")),
+        ("proxy-next-upstream-timeout", .ignored("Apus limits retries by count, not by time")),
         ("proxy-ssl-ciphers", .ignored("the default cipher suites are used")),
         ("ssl-ciphers", .ignored("the listener's cipher suites are used")),
         ("session-cookie-conditional-samesite-none", .ignored("all browsers get the same cookie")),
@@ -99,9 +99,9 @@ enum AnnotationTable {
         ("stream-snippet", .ignored("TCP and UDP need listeners in the node's own configuration")),
         (
             "enable-modsecurity modsecurity-snippet",
-            .failsClosed("Apus has no ModSecurity; remove it if the site can run without it")
+            .failsClosed("Apus has no ModSecurity; remove the annotation if the site can run without it")
         ),
-        ("auth-snippet auth-proxy-set-headers", .failsClosed("custom auth requests are not supported; remove it")),
+        ("auth-snippet auth-proxy-set-headers", .failsClosed("custom auth requests are not supported; remove the annotation")),
         (
             "ssl-passthrough",
             .failsClosed("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")

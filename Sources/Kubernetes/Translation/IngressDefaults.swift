@@ -67,7 +67,7 @@ struct IngressDefaults: Equatable, Sendable {
         for key in data.keys.sorted()
         where ![annotations, globalKeys, trustedProxyKeys, unneeded].contains(where: { $0.contains(key) }) {
             if restricts(key, data[key] ?? "") {
-                reader.failClosed(key, "is an unsupported access restriction; remove it")
+                reader.failClosed(key, "is an unsupported access restriction; remove the key from the ConfigMap")
             } else {
                 reader.warn(key, "has no effect" + (fileKeys[key].map { "; set \($0) in apus.yaml" } ?? ""))
             }

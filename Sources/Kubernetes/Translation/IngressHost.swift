@@ -55,7 +55,7 @@ struct IngressHost: Sendable {
 
     /// The claims in order of precedence.
     private(set) var claims: [Claim] = []
-    /// As of the last ``summarize(isExclusive:wildcard:)``.
+    /// The host-wide settings, as of the last call to ``summarize(isExclusive:wildcard:)``.
     private(set) var summary = Summary()
 
     mutating func insert(_ claim: Claim) { claims.insert(claim, at: claims.partitionPoint { claim < $0 }) }

@@ -65,7 +65,7 @@ extension IngressRouteBuilder {
         for name in ["configuration-snippet", "server-snippet"] {
             guard let text = annotations[name] else { continue }
             guard let snippet = NginxFragment.snippet(text) else {
-                annotations.failClosed(name, "is not valid nginx syntax; correct or remove it")
+                annotations.failClosed(name, "is not valid nginx syntax; correct or remove the snippet")
                 continue
             }
             guard snippet.restrictsAccess else { continue }
@@ -78,11 +78,11 @@ extension IngressRouteBuilder {
         if ServedIngress.needsClientCertificates(annotations) {
             annotations.failClosed(
                 "auth-tls-secret",
-                "client certificates can only be required per listener; remove it"
+                "client certificates can only be required per listener; remove the annotation"
             )
         }
         if let key = context.defaults.unsupportedAccessKey {
-            annotations.failClosed("configmap", "its key \(key) cannot be applied; have the node's operator remove it")
+            annotations.failClosed("configmap", "the key \(key) cannot be applied; ask the Apus operator to remove it from the ConfigMap")
         }
         checkRewrite()
         return access
@@ -111,14 +111,14 @@ extension IngressRouteBuilder {
     /// Checks that a Secret is in the Ingress's namespace, and disables the Ingress if not.
     func isInSameNamespace(_ name: String, of annotation: String) -> Bool {
         let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
-        if !isOwn { annotations.failClosed(annotation, "names another namespace; copy the Secret into this one") }
+        if !isOwn { annotations.failClosed(annotation, "names another namespace; copy the Secret into the Ingress's namespace") }
         return isOwn
     }
 
     private var basicAuth: Setting? {
         guard let type = annotations["auth-type"] else { return nil }
         guard type == "basic", let name = annotations["auth-secret"] else {
-            annotations.failClosed("auth-type", "must be basic, with a Secret in auth-secret; correct it")
+            annotations.failClosed("auth-type", "must be 'basic', with a Secret in auth-secret; correct the annotations")
             return nil
         }
         guard isInSameNamespace(name, of: "auth-secret"), let secrets = context.secrets else { return nil }
@@ -133,7 +133,7 @@ extension IngressRouteBuilder {
             }
         }
         guard !users.isEmpty else {
-            annotations.failClosed("auth-secret", "the Secret is missing, or has no users in its key auth; create it")
+            annotations.failClosed("auth-secret", "the Secret is missing, or has no users in its 'auth' key; create the Secret with users")
             return nil
         }
         var keys = Settings()
@@ -191,7 +191,7 @@ extension IngressRouteBuilder {
         }
         if let rate = rates.min(by: { $0.count * $1.period < $1.count * $0.period }) {
             if rates.count > 1 { annotations.warn("limit-rpm", "cannot be combined with limit-rps; the lower applies") }
-            // nginx lets one more through than its burst.
+            // nginx admits one request more than its burst size.
             let burst = rate.count * (annotations.integer("limit-burst-multiplier", in: 1...1_000) ?? 5) + 1
             limits["rate_limit"] = [
                 "requests": "\(rate.count)", "per": "\(rate.period)s", "burst": "\(min(burst, 1_000_000))",
@@ -205,7 +205,7 @@ extension IngressRouteBuilder {
             if rates.isEmpty {
                 limits["rate_limit"] = .mapping(global)
             } else {
-                annotations.warn("global-rate-limit", "has no effect: limit-rps and limit-rpm count on all nodes")
+                annotations.warn("global-rate-limit", "has no effect: limit-rps and limit-rpm already apply cluster-wide")
             }
         }
         return limits

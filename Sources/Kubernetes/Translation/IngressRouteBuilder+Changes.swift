@@ -46,7 +46,7 @@ extension IngressRouteBuilder {
 
     private var interceptedStatuses: Setting? {
         guard annotations.bool("disable-proxy-intercept-errors") != true else { return nil }
-        return annotations.read("custom-http-errors", expecting: "statuses from 400 to 599, with commas") { _ in
+        return annotations.read("custom-http-errors", expecting: "comma-separated statuses from 400 to 599") { _ in
             let statuses = annotations.list("custom-http-errors")
             guard statuses.allSatisfy({ (400...599).contains(Int($0) ?? 0) }) else { return nil }
             if annotations["default-backend"] != nil {

@@ -41,7 +41,7 @@ final class IngressRouteBuilder {
         var settings = Settings()
         if served.isCanary {
             if !context.hasPrimary {
-                annotations.reportError("canary", "no other Ingress of this namespace has one of its hosts and paths")
+                annotations.reportError("canary", "no other Ingress in this namespace has the same host and path as this canary")
             }
         } else {
             let routes = self.routes()

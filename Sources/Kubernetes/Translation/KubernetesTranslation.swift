@@ -18,12 +18,12 @@ struct KubernetesTranslation: Sendable {
         var count = 0
     }
 
-    /// Records a contribution's entries, so that they can be removed later.
+    /// The fragments and ports that one ``TranslatedConfig`` contributed, so that they can be removed later.
     struct Receipt: Sendable {
         fileprivate var origins: [String] = []
         fileprivate var ports: [ServicePort] = []
 
-        /// Creates an empty receipt.
+        /// Creates an empty record.
         init() {}
     }
 
@@ -57,7 +57,7 @@ struct KubernetesTranslation: Sendable {
     ///
     /// An empty one removes it.
     ///
-    /// `old`: The previous receipt, which is updated in place.
+    /// `old`: The record of the previous contribution, which is updated in place.
     mutating func replace(_ old: inout Receipt, by new: TranslatedConfig, named name: String, rank: Rank) {
         let kept = Set(new.fragments.map(\.origin))
         for origin in old.origins where !kept.contains(origin) { fragments[origin] = nil }
@@ -82,7 +82,7 @@ struct KubernetesTranslation: Sendable {
         listedDiagnostics = listedDiagnostics ?? diagnostics.sorted { $0.rank < $1.rank }.flatMap(\.diagnostics)
     }
 
-    /// As of the last ``finish()``.
+    /// The current fragments, with the errors as of the last call to ``sortDiagnostics()``.
     var state: SourceState {
         var state = SourceState(diagnostics: listedDiagnostics ?? [])
         state.fragments = fragments

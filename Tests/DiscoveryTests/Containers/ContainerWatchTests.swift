@@ -83,7 +83,7 @@ import Testing
         engine.respond(with: 403)
         engine.hangUp()
         var away = known
-        away?.watchError = "responded to GET /_ping with status 403; allow it in the socket proxy"
+        away?.watchError = "responded to GET /_ping with status 403; allow this request in the socket proxy"
         #expect(await states.next() == away)
     }
 

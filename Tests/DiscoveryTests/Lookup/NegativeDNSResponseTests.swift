@@ -5,7 +5,7 @@ import Testing
 
 /// Tests negative responses and failing servers.
 @Suite struct NegativeDNSResponseTests {
-    private let empty = "DNS has no address for it"
+    private let empty = "DNS has no address for this name"
 
     @Test(arguments: [0, 3])
     func negativeTTLComesFromSOA(code: Int) async throws {

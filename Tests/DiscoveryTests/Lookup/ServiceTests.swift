@@ -72,7 +72,7 @@ import Testing
     func rootTargetMeansNoService() async throws {
         let server = try TestNameServer { [name] _, _ in .records([.service(name, [0, 0, 0], [0])]) }
         let answer = try await ResolverFixture([server]).services(of: name)
-        let reason = "DNS has no SRV record with a host and a port for it"
+        let reason = "DNS has no SRV record with a host and a port for this name"
         #expect(answer == .none(reason: reason, lifetime: .seconds(60)))
     }
 
