@@ -134,7 +134,7 @@ package final class Demo {
         eventLog.log("clients send \(Self.rate) requests a second, \(Self.sharesText) of them to \(Self.namesText)")
         if !script.omitted.isEmpty {
             let titles = script.omitted.map(\.title).joined(separator: "; ")
-            eventLog.log("left out, since --seconds is too short for it: \(titles)")
+            eventLog.log("skipped because --seconds is too short: \(titles)")
         }
         var due = start + script.lead
         try hold(until: due)

@@ -24,7 +24,7 @@ enum DemoError: Error, CustomStringConvertible {
         case .refused(let name, let reason): "\(name) rejected a command: \(reason)"
         case .tooFewFiles(let limit):
             "a process may open \(limit) files only, and \(FileLimit.needed) are needed: raise the limit (ulimit -n)"
-        case .interrupted: "interrupted before it had started"
+        case .interrupted: "interrupted during startup"
         }
     }
 

@@ -21,8 +21,8 @@ extension BackendCommand {
 
     /// The override's expiry in Unix milliseconds.
     ///
-    /// An override of a backend that did not come from service discovery must not lapse when discovery omits that
-    /// backend, even if its pool uses discovery.
+    /// A static backend in a pool that also uses service discovery gets a permanent override, because discovery never
+    /// lists it and the override would otherwise be removed as stale.
     func expiry(now: UInt64, origin: BackendOrigin) -> UInt64? {
         if let expires = self.expires { return now &+ UInt64(max(0, min(expires / .milliseconds(1), 1e15))) }
         return self.value != nil && (self.survivesRemoval || origin == .alongsideLists)

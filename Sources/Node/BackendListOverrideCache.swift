@@ -13,7 +13,7 @@ final class BackendListOverrideCache: Sendable {
     private let entries = Mutex<[String: Entry]>([:])
     private let changed: @Sendable ([String: [BackendAddition]]) -> Void
 
-    /// Creates a cache that calls `changed` with the additions and removals of all pools after each change.
+    /// Creates a cache that calls `onChange` with the additions and removals of all pools after each change.
     init(changed: @escaping @Sendable ([String: [BackendAddition]]) -> Void) {
         self.changed = changed
     }

@@ -151,7 +151,7 @@ final class ConfigurationReloader: Sendable {
         let configuration = next.file
         let fixed = Self.keysRequiringRestart(from: current.file, to: configuration)
         guard fixed.isEmpty else {
-            throw InvalidConfigurationError(fixed.map { "error: \($0): cannot change in a running node; restart it" })
+            throw InvalidConfigurationError(fixed.map { "error: \($0): cannot change in a running node; restart the node" })
         }
         let useKeys = try self.readKeys()
         let useAccessLog = try await self.proxy.openAccessLog(for: configuration)

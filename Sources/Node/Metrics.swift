@@ -203,7 +203,7 @@ enum Metrics {
         .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
         .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
         .counter("apus_backend_connect_failures_total", "Connections that failed.") { $0.connectFailures },
-        .counter("apus_backend_retries_total", "Requests sent again after an attempt here failed.") { $0.retries },
+        .counter("apus_backend_retries_total", "Requests retried after failing on this backend.") { $0.retries },
         .counter("apus_backend_ejections_total", "Ejections by passive health checks.") { $0.ejections },
         .counter("apus_backend_check_successes_total", "Health checks that succeeded.") { $0.checkSuccesses },
         .counter("apus_backend_check_failures_total", "Failed health checks.") { $0.checkFailures },

@@ -54,7 +54,7 @@ extension Node {
             return Self.problems(ofKeys: path)
         }
         return [
-            FileProblem("\(path): not on this host; make it with `apus keygen` where the node runs", isWarning: true)
+            FileProblem("\(path): not on this host; create it with `apus keygen` where the node runs", isWarning: true)
         ]
     }
 

@@ -333,7 +333,7 @@ struct MissingHealthSocketError: Error, CustomStringConvertible {
     var name: String
 
     var description: String {
-        "health: systemd passed no stream socket named \(name), and health has no address"
+        "health: systemd passed no stream socket named \(name), and health.address is not set"
     }
 }
 

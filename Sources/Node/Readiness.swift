@@ -22,7 +22,7 @@ final class Readiness: Sendable {
         var isDrainedByOperator = false
         /// Whether the cluster's state was pulled.
         var isJoined = false
-        /// Whether no member responds from which the state could be pulled.
+        /// Whether the cluster's state cannot be pulled because no member responds.
         var isClusterUnreachable = false
         /// The node's replacement name after a name conflict, if any.
         var conflictName: String?

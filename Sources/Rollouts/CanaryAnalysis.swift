@@ -15,9 +15,10 @@ struct CanaryAnalysis {
         let count: (RequestOutcomes) -> Int
     }
 
-    /// The minimum number of slices for a verdict.
+    /// The minimum number of time slices for a verdict.
     ///
-    /// The next constant limits consecutive slices with backends down or a node unhealthy.
+    /// The next constant is the number of consecutive slices with backends down or an unhealthy node that fails the
+    /// canary.
     private static let slicesMin = 4
     private static let unhealthySlicesMax = 3
     /// Thresholds in standard deviations above the limit.

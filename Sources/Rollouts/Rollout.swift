@@ -90,9 +90,9 @@ package struct Rollout: Packable, Sendable, Equatable {
         state == .done || state == .running && steps.prefix(step).contains { $0.hosts.contains(host) } ? revision : base
     }
 
-    /// The precedence between different rollouts.
+    /// The sort key that decides between different rollouts.
     ///
-    /// The higher rank wins.
+    /// The higher value wins.
     var rank: (Int, Int, UInt64) { (revision.number, hosts.count, id) }
 
     /// Orders two copies of the same rollout by progress, without relying on clocks.
@@ -134,7 +134,7 @@ package struct Rollout: Packable, Sendable, Equatable {
 package struct RolloutHistory: Packable, Sendable, Equatable {
     package static let countMax = 10
 
-    /// The rollouts by descending rank, so the current one is first.
+    /// The rollouts by descending precedence, so the current one is first.
     package private(set) var rollouts: [Rollout] = []
 
     package init() {}

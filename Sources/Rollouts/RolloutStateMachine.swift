@@ -144,7 +144,7 @@ package struct RolloutStateMachine: Sendable {
     ///
     /// - Parameters:
     ///   - statuses: The statuses by node name, including this node's.
-    ///   - living: See ``leads(as:among:now:)``.
+    ///   - living: See ``shouldLead(as:among:now:)``.
     ///   - now: The monotonic time.
     ///   - clock: The time in Unix milliseconds, for display only.
     package mutating func lead(
@@ -169,7 +169,7 @@ package struct RolloutStateMachine: Sendable {
             let isLate = now - stepState.began > (errors.isEmpty ? Self.timeouts.check : Self.timeouts.leader)
             verdict =
                 if !missing.isEmpty, !isLate {
-                    .wait("waiting for the checks of \(Self.listed(missing))")
+                    .wait("waiting for validation on \(Self.listed(missing))")
                 } else if !errors.isEmpty {
                     .end(.rejected, errors)
                 } else {

@@ -34,9 +34,9 @@ struct CommandBodyTests {
             ("{", #"the body is not valid JSON; send an object such as {"weight": 2} or {"drain": true}"#),
             ("[1]", #"must be an object such as {"weight": 2} or {"drain": true}"#),
             ("null", #"must be an object such as {"weight": 2} or {"drain": true}"#),
-            ("{}", "must have exactly one of weight and drain"),
-            (#"{"expires": "1h"}"#, "must have exactly one of weight and drain"),
-            (#"{"weight": 1, "drain": true}"#, "must have exactly one of weight and drain"),
+            ("{}", "must have exactly one of 'weight' and 'drain'"),
+            (#"{"expires": "1h"}"#, "must have exactly one of 'weight' and 'drain'"),
+            (#"{"weight": 1, "drain": true}"#, "must have exactly one of 'weight' and 'drain'"),
             (#"{"wieght": 1, "drain": true}"#, #"unknown key "wieght"; known keys are weight, drain, expires, keep"#),
             (#"{"weight": -1}"#, "weight must be 0 to 256, or null for the configured one"),
             (#"{"weight": 257}"#, "weight must be 0 to 256, or null for the configured one"),
@@ -47,18 +47,18 @@ struct CommandBodyTests {
             (#"{"drain": 1}"#, "drain must be true or false"), (#"{"drain": null}"#, "drain must be true or false"),
             (
                 #"{"drain": false, "expires": "1h"}"#,
-                "expires and keep require a weight or drain: true; omit them when clearing an override"
+                "'expires' and 'keep' require a weight or drain: true; omit them when clearing an override"
             ),
             (
                 #"{"weight": null, "expires": "1h"}"#,
-                "expires and keep require a weight or drain: true; omit them when clearing an override"
+                "'expires' and 'keep' require a weight or drain: true; omit them when clearing an override"
             ),
             (
                 #"{"weight": null, "keep": true}"#,
-                "expires and keep require a weight or drain: true; omit them when clearing an override"
+                "'expires' and 'keep' require a weight or drain: true; omit them when clearing an override"
             ),
             (#"{"drain": true, "keep": 1}"#, "keep must be true or false"),
-            (#"{"drain": true, "keep": true, "expires": "1h"}"#, "expires and keep are mutually exclusive"),
+            (#"{"drain": true, "keep": true, "expires": "1h"}"#, "'expires' and 'keep' are mutually exclusive"),
             (#"{"drain": true, "expires": 60}"#, #"expires must be a duration such as "30m" or "1h", 1s to 8760h"#),
             (#"{"drain": true, "expires": "0s"}"#, #"expires must be a duration such as "30m" or "1h", 1s to 8760h"#),
             (#"{"drain": true, "expires": "soon"}"#, #"expires must be a duration such as "30m" or "1h", 1s to 8760h"#),

@@ -69,7 +69,7 @@ struct ControlHTTPConformanceTests {
         let bodies = try bodies(responses)
         #expect(bodies.count == 5)
         #expect(bodies.first == Self.live && bodies.last == Self.live)
-        #expect(bodies[1] == #"{"error":{"message":"must have exactly one of weight and drain"}}"# + "\n")
+        #expect(bodies[1] == #"{"error":{"message":"must have exactly one of 'weight' and 'drain'"}}"# + "\n")
         #expect(bodies[2].contains("\napus_x 1\n"))
         #expect(bodies[3] == #"{"error":{"message":"no such path: /v1/pool"}}"# + "\n")
     }

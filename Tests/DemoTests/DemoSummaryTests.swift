@@ -65,7 +65,7 @@ struct DemoSummaryTests {
         let lines = lines(comparison: nil, omitted: [.kill, .comparison])
         #expect(lines.contains { $0.hasPrefix("no comparison") })
         #expect(
-            lines.last == "left out, since --seconds is too short: kill -9 of a node; "
+            lines.last == "skipped because --seconds is too short: kill -9 of a node; "
                 + "the comparison with standalone nodes"
         )
     }

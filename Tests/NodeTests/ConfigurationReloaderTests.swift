@@ -230,7 +230,7 @@ struct ConfigurationReloaderTests {
             try node.setFile(yaml([new.address]) + "\n" + fixedKeys)
             let fixed = try await node.postReload()
             #expect(fixed.status == 422)
-            let keys = ["node", "health"].map { "\"error: \($0): cannot change in a running node; restart it\"" }
+            let keys = ["node", "health"].map { "\"error: \($0): cannot change in a running node; restart the node\"" }
             #expect(fixed.text.contains("\"reasons\":[\(keys.joined(separator: ","))]"))
             try node.setFile(
                 yaml([new.address], listener: "bad: {address: \"unix:/nonexistent/bad.sock\", pool: main}")

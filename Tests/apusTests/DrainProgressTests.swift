@@ -21,13 +21,13 @@ struct DrainProgressTests {
         let sticky = self.text(inFlight: 3, keepsSessions: true, end: 1_000_300)
         #expect(sticky.hasPrefix("waiting for the sessions of clients with a sticky cookie, 3 in flight now, until "))
         let counted =
-            "waiting for the sessions of clients with a sticky cookie (about 12 came in the last two minutes), "
+            "waiting for the sessions of clients with a sticky cookie (about 12 active in the last two minutes), "
         #expect(
             self.text(inFlight: 0, keepsSessions: true, sessions: 12)
                 == counted + "1 in flight now, until it is undrained"
         )
         let idle = self.text(inFlight: 0, keepsSessions: true, sessions: 0)
-        #expect(idle.contains(" (none came in the last two minutes), "))
+        #expect(idle.contains(" (none active in the last two minutes), "))
         #expect(sticky.hasSuffix("(in 5m)") || sticky.hasSuffix("(in 5m 0s)"))
     }
 

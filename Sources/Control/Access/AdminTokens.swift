@@ -23,7 +23,7 @@ package final class AdminTokens: Sendable {
         return { self.tokens.withLock { $0 = tokens } }
     }
 
-    /// Whether the `ACMEAuthorization` header contains a valid token (RFC 6750, section 2.1).
+    /// Whether the `Authorization` header contains a valid token (RFC 6750, section 2.1).
     func accepts(_ authorization: [String]) -> Bool {
         guard authorization.count == 1 else { return false }
         let parts = authorization[0].split(separator: " ", maxSplits: 1)

@@ -10,7 +10,7 @@ package struct AdminClient: Sendable {
 
     private let endpoint: Endpoint
     private let timeout: Duration
-    /// The `ACMEAuthorization` header line including CRLF, or empty if there is no token.
+    /// The `Authorization` header line including CRLF, or empty if there is no token.
     private let authorization: String
 
     /// Creates a client without connecting.

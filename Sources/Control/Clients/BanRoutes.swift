@@ -14,7 +14,7 @@ enum BanRoutes {
             guard let report = await admin.report(client: query["client"], most: max(0, most)) else {
                 throw RouteTable.Rejection(
                     .badRequest,
-                    "client must be an address, a network or a key from the ban list"
+                    "'client' must be an address, a network or a key from the ban list"
                 )
             }
             return try .json(report)
@@ -37,7 +37,7 @@ enum BanRoutes {
         let keys = isBan ? ["client", "expires", "limit", "reason", "from"] : ["client"]
         let object = try CommandBody.read(request.body, keys: keys, sample: sample)
         guard case .string(let client)? = object["client"] else {
-            throw .init(message: "client is missing; send an object such as \(sample)")
+            throw .init(message: "'client' is missing; send an object such as \(sample)")
         }
         var banRequest = BanRequest(
             client: client,
@@ -46,7 +46,7 @@ enum BanRoutes {
         switch object["limit"] {
         case nil, .null: break
         case .integer(let limit) where (1...1_000_000).contains(limit): banRequest.limit = limit
-        default: throw .init(message: "limit must be 1 to 1000000 requests per minute")
+        default: throw .init(message: "'limit' must be 1 to 1000000 requests per minute")
         }
         if case .string(let reason)? = object["reason"] { banRequest.reason = reason }
         if case .string(let address)? = object["from"] { banRequest.operatorAddresses.append(address) }

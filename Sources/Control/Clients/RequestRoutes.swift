@@ -28,14 +28,14 @@ enum RequestRoutes {
     private static func filter(_ text: String) throws(RouteTable.Rejection) -> RequestFilter {
         let query = try Query(text, keys: ["watch", "pool", "status", "path", "client", "slower"])
         guard let watch = query["watch"].flatMap({ UInt64($0) }) else {
-            throw Rejection(.badRequest, "watch must be a number of your choice, the same in each poll")
+            throw Rejection(.badRequest, "'watch' must be a numeric ID that stays the same across polls")
         }
         var filter = RequestFilter()
         (filter.watchID, filter.pool, filter.path, filter.client) = (
             watch, query["pool"], query["path"], query["client"]
         )
         if let client = filter.client, IPNetwork(client) == nil {
-            throw Rejection(.badRequest, "client must be an address, or a network such as 192.0.2.0/24")
+            throw Rejection(.badRequest, "'client' must be an address, or a network such as 192.0.2.0/24")
         }
         if filter.path?.hasPrefix("/") == false { throw Rejection(.badRequest, "path must begin with /") }
         if let status = query["status"]?.lowercased() {
@@ -52,7 +52,7 @@ enum RequestRoutes {
         }
         if let slower = query["slower"] {
             guard let time = Duration(text: slower), time <= .seconds(86_400) else {
-                throw Rejection(.badRequest, "slower must be a duration such as 250ms, up to 24h")
+                throw Rejection(.badRequest, "'slower' must be a duration such as 250ms, up to 24h")
             }
             filter.microseconds = time.nanoseconds / 1_000
         }

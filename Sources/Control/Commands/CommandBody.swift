@@ -26,18 +26,18 @@ enum CommandBody {
         switch (object["weight"], object["drain"]) {
         case (let value?, nil): change = .weight(try weight(value))
         case (nil, let value?): change = .drain(try bool(value, key: "drain"))
-        default: throw ParseError(message: "must have exactly one of weight and drain")
+        default: throw ParseError(message: "must have exactly one of 'weight' and 'drain'")
         }
         var command = BackendCommand(pool: path.pool, backend: path.backend, change: change)
         guard !change.isReset || object["expires"] == nil && object["keep"] == nil else {
             throw ParseError(
-                message: "expires and keep require a weight or drain: true; omit them when clearing an override"
+                message: "'expires' and 'keep' require a weight or drain: true; omit them when clearing an override"
             )
         }
         if let value = object["expires"] { command.expires = try expiry(value) }
         if let value = object["keep"] { command.survivesRemoval = try bool(value, key: "keep") }
         guard command.expires == nil || !command.survivesRemoval else {
-            throw ParseError(message: "expires and keep are mutually exclusive")
+            throw ParseError(message: "'expires' and 'keep' are mutually exclusive")
         }
         return command
     }

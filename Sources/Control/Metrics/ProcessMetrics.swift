@@ -41,7 +41,7 @@ package enum ProcessMetrics {
         ]
         if let bootTime = bootTime() {
             let start = Double(bootTime) + Double(stat.startTicks) / ticksPerSecond
-            families.append(gauge("start_time_seconds", "Start of the process since the epoch.", .real(start)))
+            families.append(gauge("start_time_seconds", "Process start time in Unix seconds.", .real(start)))
         }
         return families
     }

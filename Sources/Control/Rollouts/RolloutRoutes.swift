@@ -70,12 +70,12 @@ enum RolloutRoutes {
         RolloutTarget, Rollout.Options
     ) {
         guard let startRequest = try? JSONDocument.decode(StartRequest.self, from: request.body) else {
-            throw .init(message: "the keys watch, requests, by and note are required; hash and number are optional")
+            throw .init(message: "'watch', 'requests', 'by' and 'note' are required; 'hash' and 'number' are optional")
         }
         guard let watch = Duration(text: startRequest.watch), watch <= .seconds(3_600),
             (0...1_000_000).contains(startRequest.requests)
         else {
-            throw .init(message: "watch must be 0s to 1h, and requests 0 to 1000000")
+            throw .init(message: "'watch' must be 0s to 1h, and 'requests' 0 to 1000000")
         }
         var options = Rollout.Options()
         (options.observationTime, options.requestsMin) = (watch.nanoseconds / 1_000_000, startRequest.requests)

@@ -27,7 +27,7 @@ enum OverrideRoutes {
         return (pool, backend)
     }
 
-    /// Encodes the request body that ``target(_:)`` parses.
+    /// Encodes the request body that ``parseBackend(_:)`` parses.
     static func bytes(pool: String, backend: String) -> String {
         // Encoding a dictionary of strings cannot fail.
         String(decoding: (try? JSONDocument.encode(["pool": pool, "backend": backend])) ?? [], as: UTF8.self)

@@ -5,7 +5,7 @@ enum FileLimit {
     /// The descriptors that a demo process needs for connections to and from the others, plus headroom.
     static let needed = 1_024
 
-    /// Raises the soft limit to `needed`, or throws if the hard limit is lower.
+    /// Raises the soft limit to `requiredDescriptors`, or throws if the hard limit is lower.
     static func ensure() throws(DemoError) {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return }

@@ -17,7 +17,7 @@ extension Demo {
         )
         let idle = try wait(atMost: .seconds(5)) { self.inFlight(at: kind) == 0 }
         if idle == nil {
-            eventLog.log("  it still has requests in flight")
+            eventLog.log("  the backend still has requests in flight")
         } else {
             let took = DemoNumberFormat.wholeMilliseconds(ContinuousClock.now - began)
             eventLog.log("  nothing in flight there any more after \(took); none was cut off")

@@ -19,7 +19,7 @@ struct DemoSummary {
             lines.append("no comparison with standalone nodes: run the demo for longer")
         }
         if !omitted.isEmpty {
-            lines.append("left out, since --seconds is too short: \(omitted.map(\.title).joined(separator: "; "))")
+            lines.append("skipped because --seconds is too short: \(omitted.map(\.title).joined(separator: "; "))")
         }
         return lines
     }
@@ -46,7 +46,7 @@ struct DemoSummary {
         totals.add([
             "cut off by kill -9", "\(DemoNumberFormat.count(load.lostToKill)) (on purpose; not among the failures)",
         ])
-        totals.add(["went to another node", "\(DemoNumberFormat.count(load.failedOver))"])
+        totals.add(["failed over", "\(DemoNumberFormat.count(load.failedOver))"])
         if load.skipped > 0 {
             totals.add(["not sent", "\(DemoNumberFormat.count(load.skipped)) (too many in flight)"])
         }

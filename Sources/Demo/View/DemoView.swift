@@ -92,7 +92,7 @@ struct DemoView {
                     + "\(DemoNumberFormat.count(load.responseCount)) in all, \(latency)"
             ),
             ScreenLine(
-                text: "\(failures); cut off by kill -9: \(load.lostToKill); went to another node: \(load.failedOver)",
+                text: "\(failures); cut off by kill -9: \(load.lostToKill); failed over: \(load.failedOver)",
                 style: load.failures > 0 ? .alarm : .plain
             ),
         ]

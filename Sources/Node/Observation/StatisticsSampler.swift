@@ -26,10 +26,10 @@ final class StatisticsSampler: Service {
         var history = TrafficHistory()
         /// The full report with current rates, or nil while no client is watching.
         var report: NodeReport?
-        /// The compact report kept while no client is watching, used for a member's first query.
+        /// The serialized report kept to save memory while no client is watching, and used for a member's first query.
         ///
-        /// It consists of batches of pools followed by the rest, each packed as a report with counters. Pools that
-        /// never had a request omit their backends.
+        /// Each element is a packed `NodeReport` with counters: first batches of pools, then everything else. Pools
+        /// that never had a request omit their backends.
         var packed: [[UInt8]] = []
         /// The time until which a client counts as watching.
         var watchedUntil = Duration.zero

@@ -55,7 +55,7 @@ struct SharedServices: Sendable {
 
 /// The components of a node that reports and commands operate on.
 struct NodeComponents: Sendable {
-    /// Nil, like `check`, if the node does not use rollouts.
+    /// Nil, like `rolloutValidator`, if the node does not use rollouts.
     let configuration: SharedConfiguration?
     let check: RolloutValidator?
     let proxy: ProxyServer

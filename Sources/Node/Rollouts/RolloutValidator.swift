@@ -33,7 +33,7 @@ struct RolloutValidator: Sendable {
         where listener.address == nil && !self.inherited.contains(where: { $0.name == listener.socket }) {
             let name = listener.socket ?? ""
             errors.append(
-                "\(await Self.location(of: "socket: \(name)", in: part))error: listeners.\(listener.name).socket: systemd has passed no socket \(name); run /usr/libexec/apus/hold-port \(name) PORT, or write an address"
+                "\(await Self.location(of: "socket: \(name)", in: part))error: listeners.\(listener.name).socket: systemd has passed no socket \(name); run /usr/libexec/apus/hold-port \(name) PORT, or set 'address'"
             )
         }
         errors += await Self.directoryErrors(

@@ -56,7 +56,7 @@ struct DashboardCommand: AsyncParsableCommand {
             do throws(AdminClientError) {
                 _ = try client.get("/v1/cluster?pool=")
             } catch .rejected(status: 404, _) {
-                throw AdminClientError.rejected(status: 404, message: "its release has no dashboard; upgrade it")
+                throw AdminClientError.rejected(status: 404, message: "this release has no dashboard; upgrade the node")
             }
         }
     }

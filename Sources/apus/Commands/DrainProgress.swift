@@ -38,7 +38,7 @@ struct DrainProgress: Equatable {
             return [what, until].compactMap { $0 }.joined(separator: ", ")
         }
         let lately = self.sessions.map { number in
-            " (\(number == 0 ? "none" : "about \(number)") came in the last two minutes)"
+            " (\(number == 0 ? "none" : "about \(number)") active in the last two minutes)"
         }
         let clients =
             "waiting for the sessions of clients with a sticky cookie\(lately ?? ""), \(self.inFlight) in flight now"

@@ -31,7 +31,7 @@ struct PasswdCommand: ParsableCommand {
         if user.isEmpty || user.hasPrefix("#") || user.contains(where: { $0 == ":" || $0.isNewline }) {
             throw ValidationError("a user name must not be empty, contain a colon or line break, or begin with #")
         }
-        if delete, file == nil { throw ValidationError("--delete needs the file") }
+        if delete, file == nil { throw ValidationError("--delete requires a password file") }
         guard (4...17).contains(cost) else { throw ValidationError("--cost must be 4 to 17, got \(cost)") }
     }
 

@@ -12,7 +12,7 @@ struct PreparePodCommand: AsyncParsableCommand {
         abstract: "Write the cluster key and zone for a node in a Kubernetes pod.",
         discussion: """
             It runs in an init container, and writes cluster.key and pod.yaml, which the configuration includes. \
-            A Secret without a key gets a new one.
+            If the Secret has no key, one is generated.
             """
     )
 

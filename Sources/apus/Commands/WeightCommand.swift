@@ -48,7 +48,7 @@ struct WeightCommand: ParsableCommand {
             survivesRemoval: keep
         )
         let response = try admin.withClient { try $0.send(command) }
-        Console.print("\(target): \(response.backend.map { "weight \($0.weight)" } ?? "no such backend now")")
+        Console.print("\(target): \(response.backend.map { "weight \($0.weight)" } ?? "the backend no longer exists")")
         response.printLifetimeNote()
         response.warnIfNotPersisted()
         admin.warnOfUnreachableMembers()

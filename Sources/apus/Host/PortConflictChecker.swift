@@ -28,8 +28,8 @@ struct PortConflictChecker {
         case EACCES where port < 1_024 && getuid() == 0:
             // The service lacks the same privileges that this process dropped.
             return FileProblem(
-                "the service may not bind ports below 1024; let systemd hold it, and name its socket unit's "
-                    + "FileDescriptorName= with socket",
+                "the service may not bind ports below 1024; use a systemd socket unit, and set 'socket' to its "
+                    + "FileDescriptorName=",
                 isWarning: !self.isStrict
             )
         default: return nil
@@ -38,7 +38,7 @@ struct PortConflictChecker {
 
     private func problem(_ holder: String) -> FileProblem {
         FileProblem(
-            "taken by \(holder), so a node cannot start now; stop it, or choose another port",
+            "taken by \(holder), so a node cannot start now; stop that process, or choose another port",
             isWarning: !self.isStrict
         )
     }

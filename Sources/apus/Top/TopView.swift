@@ -54,7 +54,7 @@ struct TopView {
                 let state = member.isLiving ? ReportFormatter.readiness(of: member) : member.state.rawValue
                 let name = [ReportFormatter.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
                 let word = state == "yes" ? "ready" : state == "no" ? "not ready" : state
-                // Such a member's last report is not included in the totals.
+                // The last report of a dead or unresponsive member is not included in the totals.
                 let isMissing = !member.isLiving || now.unresponsive.contains(member.name)
                 let rate = isMissing ? "-" : Self.number(member.requestsPerSecond)
                 let numbers = ["", rate, "", "", isMissing ? "-" : "\(member.inFlight)"]

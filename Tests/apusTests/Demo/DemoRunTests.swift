@@ -19,7 +19,7 @@ struct DemoRunTests {
         #expect(demo.lines.contains { $0.contains("applied on all three after") })
         #expect(demo.lines.contains { $0.hasPrefix("clustered nodes") })
         #expect(demo.lines.contains { $0.hasPrefix("standalone nodes") })
-        #expect(demo.lines.contains { $0.hasPrefix("left out") && $0.contains("kill -9 of a node") })
+        #expect(demo.lines.contains { $0.hasPrefix("skipped because") && $0.contains("kill -9 of a node") })
         #expect(demo.processes == [])
         #expect(try demo.leftFiles == [])
     }
