@@ -10,7 +10,7 @@ import Synchronization
 package final class NodeLog: Sendable {
     package static let shared = NodeLog()
 
-    /// The most queued bytes: enough for hours of a node with many messages.
+    /// The queue's size limit in bytes, which holds hours of messages even from a verbose node.
     private static let bytesMax = 1 << 20
 
     package let recent = RecentLogMessages()

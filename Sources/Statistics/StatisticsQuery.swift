@@ -14,7 +14,7 @@ package struct StatisticsQuery: Packable, Sendable, Equatable {
     /// The pool of the requested backend, or nil for the time series of the node and all pools.
     package var pool: String?
     package var backend: String?
-    /// The last step that the requester already has.
+    /// The number of the last five-second history step that the requester already has.
     package var after: UInt64 = 0
     /// The requester's clock in Unix milliseconds.
     ///

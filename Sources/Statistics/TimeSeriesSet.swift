@@ -1,6 +1,6 @@
 /// The traffic time series of one subject, such as a pool.
 package struct TrafficTimeSeries: Sendable, Equatable {
-    /// The traffic during one step.
+    /// The traffic during one five-second step of the history.
     package struct Point: Sendable, Equatable {
         package var step: UInt64
         /// The traffic per minute.

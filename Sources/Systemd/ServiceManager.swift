@@ -10,10 +10,10 @@ package enum ServiceManager {
         self.notify("READY=1\nSTATUS=\(self.singleLine(status))")
     }
 
-    /// Reports that a new configuration is being applied; ``ready(status:)`` must follow, even if that fails.
+    /// Reports that a new configuration is being applied; ``notifyReady(status:)`` must follow, even if that fails.
     ///
-    /// The message contains a timestamp by which systemd distinguishes reloads (`Type=notify-reload`, systemd 253); older
-    /// versions ignore it.
+    /// The message contains a timestamp by which systemd distinguishes reloads (`Type=notify-reload`, systemd 253);
+    /// older versions ignore it.
     package static func reloading() {
         var now = timespec()
         clock_gettime(CLOCK_MONOTONIC, &now)
@@ -42,7 +42,7 @@ package enum ServiceManager {
         self.notify("EXTEND_TIMEOUT_USEC=\(UInt64(microseconds))")
     }
 
-    /// How often ``watchdog()`` must be called: half of `WatchdogSec=`; nil when the unit has none.
+    /// How often ``pingWatchdog()`` must be called: half of `WatchdogSec=`, or nil if the unit has none.
     package static var watchdogInterval: Duration? {
         var microseconds: UInt64 = 0
         guard sd_watchdog_enabled(0, &microseconds) > 0, microseconds > 0 else { return nil }

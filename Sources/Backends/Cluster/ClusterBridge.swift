@@ -13,7 +13,7 @@ package import Routing
 package final class ClusterBridge: @unchecked Sendable {
     /// The interval between updates of the backends' traffic shares.
     ///
-    /// In simulations it is as good as 5 ms at a quarter of the cost.
+    /// In simulations, 20 ms balances as well as 5 ms at a quarter of the cost.
     private static let refreshInterval = TimeAmount.milliseconds(20)
     /// The refresh interval without traffic.
     ///
@@ -39,7 +39,7 @@ package final class ClusterBridge: @unchecked Sendable {
     private var supervisors: [PoolSupervisor] = []
     private var poolIndexByBackend: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
-    /// In the order of ``supervisors``.
+    /// The load that this node reports for each pool, in the order of ``supervisors``.
     private var reported = PoolLoadTable()
     private var healthCheckedPools: [PoolSupervisor] = []
     private var liveMembers: [ClusterView.Member] = []

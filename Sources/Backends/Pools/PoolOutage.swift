@@ -11,7 +11,7 @@ package final class PoolOutage: Sendable {
     /// Requests that arrive later in an outage do not wait.
     private static let restartTime: UInt64 = 10_000_000_000
 
-    /// 0 while there is no outage.
+    /// When the outage began, or 0 if there is none.
     private let startedAt = Atomic<UInt64>(0)
     private let count = Atomic<Int>(0)
 

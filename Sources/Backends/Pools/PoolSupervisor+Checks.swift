@@ -22,7 +22,8 @@ extension PoolSupervisor {
             let checkers = assignment.checkers(of: key, count: CheckerAssignment.candidateCount)
             let isNew = self.updateVerdict(index) { $0.assigned(to: checkers, without: self.faultyMembers, now: $1) }
             if isNew { isChanged = true }
-            // A check that was running before a reload has no checker here yet.
+            // After a reload, the health state may say that checks are running although this supervisor has no checker
+            // yet.
             if self.backends[index].verdict?.isChecking == true { self.beginChecks(of: index) }
         }
         return isChanged

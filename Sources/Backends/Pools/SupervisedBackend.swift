@@ -166,7 +166,7 @@ extension SupervisedBackend {
 
     /// Whether health checks time out while requests succeed.
     ///
-    /// The failure streak adds the error statuses of passive health.
+    /// The failure streak is checked too, because it also counts error statuses.
     private var isOverloaded: Bool {
         self.overload.isOverloaded && self.shared.streak.count < OverloadDetector.failureLimit
     }
@@ -219,7 +219,7 @@ extension SupervisedBackend {
 
     mutating func resetSuccessRate() { (self.totals, self.successFactor) = (self.shared.load.totals, SuccessFactor()) }
 
-    /// Applies an event to the verdict; nil without one.
+    /// Applies an event to the backend's health state; returns nil if the pool has no health check.
     mutating func updateVerdict(
         now: Duration,
         _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change

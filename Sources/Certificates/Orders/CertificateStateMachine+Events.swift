@@ -165,7 +165,7 @@ extension CertificateStateMachine {
         if isShared { needsAnnouncement = true }
     }
 
-    /// Stores a record and applies its contents, unless the present one about the subject wins.
+    /// Stores and applies a record, unless the stored record with the same subject supersedes it.
     ///
     /// - Returns: Whether the record was stored.
     mutating func apply(_ record: SharedRecord) -> Bool {

@@ -46,7 +46,7 @@ extension CertificateStateMachine {
         }
     }
 
-    /// Checks all jobs and starts those that fall to this node.
+    /// Checks all jobs and starts those that this node is responsible for.
     private mutating func review() {
         guard let desired, isSynchronized else { return }
         updateContact(desired)

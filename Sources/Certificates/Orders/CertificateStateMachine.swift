@@ -184,7 +184,7 @@ struct CertificateStateMachine: Sendable {
     var pulling: Set<String> = []
     /// Members that announced new records during a pull, and so must be pulled again.
     var pullingAgain: Set<String> = []
-    /// Members that have the current record of a job's state, for jobs that wait until all have it.
+    /// The members that have acknowledged each job's current record, for jobs that are waiting for replication.
     var holders: [CertificateJob: Set<String>] = [:]
     /// When each unclaimed job became due.
     var waiting: [CertificateJob: Duration] = [:]

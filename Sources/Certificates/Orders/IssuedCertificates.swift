@@ -156,7 +156,7 @@ package final class IssuedCertificates: Sendable {
                 let identity = TLSIdentity(name: "pending", chain: pem, key: key.pem)
             else { return nil }
             state.key = key
-            // Only the latest ones are needed again.
+            // Bound the cache; only the latest placeholders are reused.
             if state.placeholders.count > 100 { state.placeholders = [:] }
             state.placeholders[names] = identity
             return identity

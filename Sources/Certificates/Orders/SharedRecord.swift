@@ -52,7 +52,7 @@ struct RecordStore: Sendable {
     /// A hash over all records that does not depend on their order.
     private(set) var digest: UInt64 = 0
 
-    /// Stores a record, unless the present one about the subject wins, or a limit is reached.
+    /// Stores a record, unless a limit is reached or the stored record with the same subject supersedes it.
     ///
     /// - Returns: Whether the record was stored.
     mutating func store(_ record: SharedRecord) -> Bool {

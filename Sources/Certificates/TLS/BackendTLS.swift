@@ -219,7 +219,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         do {
             return try NIOSSLContext(configuration: tls)
         } catch  where configured.verifies && caCertificates == nil {
-            throw TLSFileError("tls", "cannot read the system CA store; install ca-certificates or set ca")
+            throw TLSFileError("tls", "cannot read the system CA store; install ca-certificates or set 'ca'")
         }
     }
 }

@@ -18,7 +18,7 @@ package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible
     static func unreadable(_ file: String, _ code: CInt) -> TLSFileError {
         let remedy =
             switch code {
-            case EACCES: "let the user that apus runs as read it"
+            case EACCES: "grant read access to the user that runs apus"
             case EMFILE: "allow this process more open files (LimitNOFILE= of its unit)"
             case ENFILE: "allow this host more open files (sysctl fs.file-max)"
             default: "check the path"

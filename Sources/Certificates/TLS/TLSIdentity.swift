@@ -101,7 +101,7 @@ package struct TLSIdentity: Sendable {
     static func validityError(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFileError? {
         if now > notAfter { return TLSFileError(path, "expired on \(UTCDateFormat.format(notAfter)); renew it") }
         if now < notBefore {
-            return TLSFileError(path, "is not valid before \(UTCDateFormat.format(notBefore)); wait, or set the clock")
+            return TLSFileError(path, "is not valid before \(UTCDateFormat.format(notBefore)); check the system clock")
         }
         return nil
     }
@@ -140,7 +140,7 @@ extension SuppliedBackendTLS {
         get throws(TLSFileError) {
             guard let certificate = self.certificate else { return nil }
             guard let identity = TLSIdentity(certificate) else {
-                throw TLSFileError(self.name, "needs a PEM certificate and its matching key; correct it")
+                throw TLSFileError(self.name, "needs a PEM certificate and its matching key; provide both")
             }
             return identity
         }
@@ -151,7 +151,7 @@ extension SuppliedBackendTLS {
         get throws(TLSFileError) {
             guard let text = self.caCertificates else { return nil }
             guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
-                throw TLSFileError(self.name, "contains no PEM CA certificate; correct it")
+                throw TLSFileError(self.name, "contains no PEM CA certificate; add one")
             }
             return all
         }

@@ -19,9 +19,9 @@ final class InputBuffers {
 
     private let allocator = ByteBufferAllocator()
     private var large: ByteBuffer
-    /// The storage of ``large``, valid until that buffer is handed out.
+    /// The storage of ``largeBuffer``, valid until that buffer is handed out.
     private var largeMemory: UnsafeMutableRawPointer?
-    /// Whether ``large`` may be referenced elsewhere.
+    /// Whether ``largeBuffer`` may be referenced elsewhere.
     ///
     /// Also true before the first read.
     private var isLargeShared: Bool = true

@@ -14,7 +14,7 @@ package struct OutputQueue {
     /// It is nil rather than empty, since all empty buffers share one object whose reference count would be contended.
     private var first: ByteBuffer?
     private var others: [ByteBuffer] = []
-    /// The index of the next buffer in ``others``.
+    /// The index of the next buffer in ``laterBuffers``.
     private var next = 0
     /// Whether the last buffer belongs to the queue, so that small writes can be appended to it.
     private var isLastCoalesced = false
@@ -26,7 +26,7 @@ package struct OutputQueue {
 
     /// Appends a buffer.
     ///
-    /// `isSlow` says that the receiver has not accepted all earlier bytes.
+    /// `isReceiverSlow` means that the receiver has not accepted all earlier bytes.
     package mutating func append(_ bytes: ByteBuffer, isSlow: Bool) {
         let count = bytes.readableBytes
         guard count > 0 else { return }

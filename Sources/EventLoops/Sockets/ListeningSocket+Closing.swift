@@ -28,7 +28,8 @@ extension ListeningSocket {
                 socklen_t(MemoryLayout<clinux_filter>.size)
             )
         }
-        // Recent kernels require CAP_NET_ADMIN for a filter on a TCP socket. Few clients send packets with the highest TTL.
+        // Recent kernels require CAP_NET_ADMIN to filter a TCP socket. Fall back to requiring a TTL of 255, which
+        // blocks nearly all clients.
         if result != 0 { Self.setMinimumTTL(255, on: self.descriptor) }
     }
 

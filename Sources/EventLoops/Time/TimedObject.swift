@@ -1,7 +1,7 @@
 /// An object with one deadline in a ``TimerWheel``.
 ///
-/// A base class rather than a protocol: the links of the wheel's lists live in the object, so arming a deadline allocates
-/// nothing, and the call on expiry is one virtual call. It is open because a package's other modules can subclass nothing less.
+/// This is a base class so that the wheel's list links are stored in the object: setting a deadline allocates nothing,
+/// and expiry costs one virtual call. It is `open` so that other modules can subclass it.
 open class TimedObject {
     /// Tick at which ``deadlineReached(now:)`` is due; `UInt64.max` when no deadline is set.
     final var deadlineTick: UInt64 = .max
