@@ -22,7 +22,7 @@ let libraries: [(module: String, pkgConfig: String?, debian: String)] = [
     ("CZstd", "libzstd", "libzstd-dev"),
 ]
 
-// What targets use of other packages.
+// Products of other packages.
 let nio = products(["NIOCore", "NIOPosix", "NIOConcurrencyHelpers"], of: "swift-nio")
 let nioHTTP = products(["NIOHTTP1"], of: "swift-nio")
 let nioEmbedded = products(["NIOEmbedded"], of: "swift-nio")
@@ -35,7 +35,7 @@ func products(_ names: [String], of package: String) -> [Target.Dependency] {
     names.map { .product(name: $0, package: package) }
 }
 
-/// Modules of Apus, and lists of other packages' products.
+/// Combines Apus modules and external products into one dependency list.
 func modules(_ own: [Target.Dependency], and others: [Target.Dependency]) -> [Target.Dependency] {
     own + others
 }
@@ -183,8 +183,8 @@ let package = Package(
                 and: nio + logging + arguments
             )
         ),
-        // What tests of several modules share: inputs and configurations at random, samples, frames of HTTP/2, a virtual network,
-        // and what released programs wrote.
+        // Shared test support: random inputs and configurations, samples, HTTP/2 frames, a virtual network, and
+        // recorded output of releases.
         .target(
             name: "TestSupport",
             dependencies: ["ApusConfiguration", "Balancing", "Base", "CNGHTTP2", "Gossip", "HTTPWire"],
@@ -285,7 +285,7 @@ let package = Package(
             name: "ClusterTests",
             dependencies: modules(["Base", "Cluster", "Gossip", "TestSupport"], and: nio + logging + lifecycle)
         ),
-        // Whole nodes and clusters with their peers, for the tests of all that a node does.
+        // Runs whole nodes and clusters, with their peers, for end-to-end tests.
         .target(
             name: "Harness",
             dependencies: modules(
@@ -343,14 +343,14 @@ package.targets += libraries.map {
     .systemLibrary(name: $0.module, pkgConfig: $0.pkgConfig, providers: [.apt([$0.debian])])
 }
 
-// Switches for those who work on Apus; who builds it plainly, or depends on it, needs none of them.
+// Build options for Apus developers. A normal build needs none of them.
 
-/// Whether a switch is on: set to 1 in the environment.
+/// Whether an environment variable is set to 1.
 func isOn(_ name: String) -> Bool {
     Context.environment[name] == "1"
 }
 
-/// The Swift targets: all that compiler settings apply to.
+/// The targets that compiler settings apply to.
 let swiftTargets = package.targets.filter { $0.type != .system }
 
 for target in swiftTargets {
@@ -361,19 +361,19 @@ for target in swiftTargets {
     ]
 }
 
-// What a release calls itself: Integration/lib.sh names the version of the tag that is built.
+// The release version, which Integration/lib.sh takes from the tag being built.
 if let version = Context.environment["APUS_VERSION"], !version.isEmpty {
     for target in package.targets where target.name == "CVersion" {
         target.cSettings = [.define("APUS_VERSION", to: "\"\(version)\"")]
     }
 }
 
-// Warnings are errors for the project itself only: a later compiler may have new ones.
+// Treating warnings as errors is opt-in, because a later compiler may add warnings.
 if isOn("APUS_STRICT") {
     for target in swiftTargets { target.swiftSettings?.append(.unsafeFlags(["-warnings-as-errors"])) }
 }
 
-// For the debug build that the tests and the demo share: modules that run long simulations are optimized, with their assertions.
+// In the debug build for tests and the demo, optimize the modules that run long simulations, but keep assertions.
 if isOn("APUS_TESTED") {
     let simulating = [
         "Balancing", "Certificates", "CertificatesTests", "Gossip", "Multiplexing", "HTTPWire", "Health", "Simulation",
@@ -382,8 +382,8 @@ if isOn("APUS_TESTED") {
     for target in swiftTargets where simulating.contains(target.name) {
         target.swiftSettings?.append(.unsafeFlags(["-O", "-assert-config", "Debug"]))
     }
-    // SwiftPM looks through an index of the test modules for XCTest's tests. Only they get one: that of all else takes a tenth of the
-    // build, and is for editors.
+    // SwiftPM discovers XCTest tests through the index store, so index only the test modules. Indexing the rest serves
+    // only editors and takes a tenth of the build time.
     if let index = Context.environment["APUS_TEST_INDEX"], !index.isEmpty {
         for target in swiftTargets where target.type == .test {
             target.swiftSettings?.append(.unsafeFlags(["-index-store-path", index]))
@@ -391,11 +391,10 @@ if isOn("APUS_TESTED") {
     }
 }
 
-// The Swift runtime is linked in, which saves the calls through the dynamic linker's tables.
-// Tests cannot be linked so, therefore only who builds the program alone asks for it.
+// Link the Swift runtime statically to avoid indirect calls through the dynamic linker's tables. This is opt-in,
+// because tests cannot be linked this way.
 if isOn("APUS_STATIC") {
-    // What reads other programs' configurations and the command line runs once, for a moment. To optimise it takes a tenth of the
-    // build.
+    // The importers and the CLI run only briefly, and optimizing them takes a tenth of the build time.
     for target in swiftTargets where ["Import", "apus"].contains(target.name) {
         target.swiftSettings?.append(
             .unsafeFlags(["-Onone", "-assert-config", "Release"], .when(configuration: .release))
@@ -425,13 +424,13 @@ if isOn("APUS_FUZZ"), let index = package.targets.firstIndex(where: { $0.name ==
     for target in package.targets { target.swiftSettings?.append(.unsafeFlags(["-sanitize=fuzzer,address"])) }
 }
 
-// Benchmarks of single parts; only who asks for them builds what they need. See Integration/bench-parts.sh.
+// Microbenchmarks are opt-in, so that other builds skip their dependencies. See Integration/bench-parts.sh.
 if isOn("APUS_BENCHMARKS") {
-    // They look at parts that only their module knows.
+    // The benchmarks use internal declarations.
     for target in package.targets where target.type == .regular {
         target.swiftSettings?.append(.unsafeFlags(["-enable-testing"]))
     }
-    // Without traits it needs no jemalloc.
+    // Disabling the traits removes the dependency on jemalloc.
     package.dependencies.append(.package(url: "https://github.com/ordo-one/benchmark", exact: "1.38.1", traits: []))
     package.targets.append(
         .executableTarget(
@@ -446,8 +445,8 @@ if isOn("APUS_BENCHMARKS") {
     )
 }
 
-// APUS_ONLY=Gossip,Health leaves those modules, their tests and what they need, and drops all else: a pure module needs no other
-// package, and is built and tested within a minute. See Integration/test.sh.
+// APUS_ONLY=Gossip,Health keeps only those modules, their tests and their dependencies. A module without external
+// dependencies is then built and tested within a minute. See Integration/test.sh.
 if let names = Context.environment["APUS_ONLY"], !names.isEmpty {
     package.keep(only: names.split(separator: ",").flatMap { [String($0), "\($0)Tests"] })
 }

@@ -2,7 +2,8 @@
 
 import PackageDescription
 
-// A client and a server of gRPC, for ../check-grpc.sh --swift. It is a package of its own, for only that needs grpc-swift.
+// A gRPC client and server for ../check-grpc.sh --swift. This is a separate package, because nothing else needs
+// grpc-swift.
 let package = Package(
     name: "calls",
     platforms: [.macOS(.v15)],

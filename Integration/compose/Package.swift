@@ -2,8 +2,8 @@
 
 import PackageDescription
 
-// The compose suite, run by ../compose.sh. It is a package of its own so that `swift test` at the repository's top, which
-// must pass without containers, does not know it.
+// The Docker Compose suite, run by ../compose.sh. This is a separate package, because `swift test` in the repository
+// root must pass without containers.
 let package = Package(
     name: "compose",
     targets: [

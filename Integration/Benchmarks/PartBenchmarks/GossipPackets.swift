@@ -2,7 +2,7 @@ import Benchmark
 
 @testable import Gossip
 
-/// Writing, sealing and opening a packet with the load of 50 backends.
+/// Benchmarks encoding, encrypting and decrypting a load report for 50 backends.
 func benchmarkGossip() {
     let counts = (0..<50).map { LoadReport.BackendCount(key: BackendKey(rawValue: $0 &* 0x9E37_79B9), inFlight: 7) }
     let part = LoadMessage(sequence: 1_000, report: LoadReport(counts: counts, inFlight: 350))
@@ -21,7 +21,7 @@ func benchmarkGossip() {
     }
     Benchmark("gossip-open-a-report") { benchmark in
         var (sealer, opener, payload) = try samplePackets(part)
-        // No packet can be opened twice.
+        // Replay protection rejects a repeated packet, so each iteration needs a new one.
         let packets = benchmark.scaledIterations.compactMap { _ in sealer.packet(payload) }
         benchmark.startMeasurement()
         for packet in packets {

@@ -1,13 +1,13 @@
 import Benchmark
 import HTTPWire
 
-/// Heads of requests.
+/// Sample request heads.
 enum SampleHead {
     static let limits = HeadLimits(headerSize: 65_536, headerCount: 200)
 
     static let small = Array("GET /tiny HTTP/1.1\r\nHost: bench.example\r\n\r\n".utf8)
 
-    /// 20 fields and 1 KB of cookies.
+    /// A head with 20 headers and 1 KB of cookies.
     static let large: [UInt8] = {
         let fields = (1...18).map { "X-Field-\($0): value number \($0) as a browser sends it\r\n" }.joined()
         let cookies = (1...21).map { "preference\($0)=0123456789abcdef0123456789abcdef; " }.joined()

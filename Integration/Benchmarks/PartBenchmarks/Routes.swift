@@ -26,7 +26,7 @@ func benchmarkRoutes() {
     }
 }
 
-/// Looking up a path that no entry of a map matches: expressions whose first bytes are known, and others.
+/// Benchmarks a miss in a regex map, with and without literal prefixes.
 func benchmarkMaps() {
     for (name, pattern) in [("by-beginning", "^/old-%/"), ("anywhere", "old-%/")] {
         let lines = (0..<1_000).map { "\(pattern.replacing("%", with: "\($0)")) 1\n" }.joined()

@@ -3,7 +3,7 @@ import GRPCNIOTransportHTTP2Posix
 
 /// The client, which has one connection.
 struct Caller {
-    /// A call had another result than expected.
+    /// A call returned an unexpected result.
     struct Unexpected: Error, CustomStringConvertible {
         let description: String
 
@@ -32,7 +32,7 @@ struct Caller {
         return try await withGRPCClient(transport: transport) { try await body(Caller(client: $0)) }
     }
 
-    /// Makes a call with any number of messages; returns the answers and the name of the server.
+    /// Makes a call with any number of messages; returns the responses and the name of the server.
     func call(
         _ method: String,
         _ messages: [String],
@@ -62,7 +62,7 @@ struct Caller {
         }
     }
 
-    /// Sends each message after the answer to the one before; returns the number of answers.
+    /// Sends each message after the response to the one before; returns the number of responses.
     func converse(_ count: Int) async throws -> Int {
         let (words, next) = AsyncStream.makeStream(of: String.self)
         next.yield("0")

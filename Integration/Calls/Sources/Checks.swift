@@ -68,7 +68,7 @@ extension Caller {
         throw Unexpected("an answer")
     }
 
-    /// Makes this many calls, several at a time; prints how many each server answered, and what failed.
+    /// Makes `total` calls, several at a time, and prints the counts by server and by error.
     func count(_ total: Int) async {
         let callers = 8
         let counts = await withTaskGroup(of: [String: Int].self) { group in

@@ -2,7 +2,7 @@ import GRPCCore
 
 /// The server's service: one method of each kind, and some that fail.
 struct Words: RegistrableRPCService {
-    /// The server's name, which is sent with each answer.
+    /// The server's name, which is sent with each response.
     let server: String
 
     private typealias Answer =
@@ -12,17 +12,17 @@ struct Words: RegistrableRPCService {
         ) async throws -> Void
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
-        // One message, one answer.
+        // One message, one response.
         self.register(MethodDescriptor("Get"), with: &router) { messages, answers in
             for try await message in messages { try await answers.write("got \(message)") }
         }
-        // Many messages, one answer.
+        // Many messages, one response.
         self.register(MethodDescriptor("Collect"), with: &router) { messages, answers in
             var words: [String] = []
             for try await message in messages { words.append(message) }
             try await answers.write(words.joined(separator: " "))
         }
-        // One message, many answers.
+        // One message, many responses.
         self.register(MethodDescriptor("Expand"), with: &router) { messages, answers in
             for try await message in messages {
                 for word in message.split(separator: " ") { try await answers.write(String(word)) }
@@ -32,12 +32,12 @@ struct Words: RegistrableRPCService {
         self.register(MethodDescriptor("Update"), with: &router) { messages, answers in
             for try await message in messages { try await answers.write("got \(message)") }
         }
-        // Fails after one answer.
+        // Fails after one response.
         self.register(MethodDescriptor("Break"), with: &router) { _, answers in
             try await answers.write("half")
             throw RPCError(code: .dataLoss, message: "the rest is gone: 50 %", metadata: ["x-why": "asked"])
         }
-        // Never answers, and prints a line when the client cancels the call.
+        // Never responds, and prints a line when the client cancels the call.
         self.register(MethodDescriptor("Wait"), with: &router) { _, _ in
             await withRPCCancellationHandler {
                 try? await Task.sleep(for: .seconds(60))
@@ -48,7 +48,8 @@ struct Words: RegistrableRPCService {
         router.registerHandler(forMethod: MethodDescriptor("Fail"), deserializer: Text(), serializer: Text()) { _, _ in
             throw RPCError(code: .failedPrecondition, message: "as asked", metadata: ["x-why": "asked"])
         }
-        // The call that `health_check: {type: grpc}` makes. The answer is a message whose field 1, `status`, is 1, `SERVING`.
+        // The call that `health_check: {type: grpc}` makes. The response is a message whose field 1, `status`, is 1,
+        // `SERVING`.
         let check = MethodDescriptor(fullyQualifiedService: "grpc.health.v1.Health", method: "Check")
         self.register(check, with: &router) { messages, answers in
             for try await _ in messages { try await answers.write("\u{8}\u{1}") }

@@ -2,7 +2,7 @@ package import Foundation
 
 /// A container with systemd and Apus.
 package struct ApusHost: Sendable, Hashable {
-    /// Its number, 1 to 3.
+    /// The host's number, 1 to 3.
     package var number: Int
 
     /// All hosts.
@@ -17,16 +17,17 @@ package struct ApusHost: Sendable, Hashable {
 
     /// Stops a host's nodes.
     ///
-    /// systemctl only waits for the units that it is given. A socket that stays open would start a node at the front's next probe.
+    /// systemctl only waits for the units that it is given. A socket that stays open would start a node at the L4 load
+    /// balancer's next probe.
     private static let stop = "systemctl stop apus.target 'apus@*.service' 'apus-*.socket'"
 
     /// The short name of its container, which is also its host name.
     package var container: String { "host\(number)" }
-    /// Its address in the network of the backends.
+    /// The host's address on the backend network.
     package var backendsAddress: String { "10.231.73.1\(number)" }
-    /// Its address in the network for gossip.
+    /// The host's address on the gossip network.
     package var gossipAddress: String { "10.231.72.1\(number)" }
-    /// Its address in the network of the front.
+    /// The host's address on the layer 4 load balancer's network.
     package var frontAddress: String { "10.231.71.1\(number)" }
 
     /// The node with a number on this host.
@@ -41,9 +42,9 @@ package struct ApusHost: Sendable, Hashable {
     /// Runs a shell command on the host.
     ///
     /// - Parameters:
-    ///   - line: What `sh -c` takes.
-    ///   - limit: How long it may take.
-    /// - Returns: Its standard output.
+    ///   - line: The command line for `sh -c`.
+    ///   - limit: The timeout.
+    /// - Returns: The standard output.
     /// - Throws: ``Command/Failure`` when it fails.
     @discardableResult
     package func shell(_ line: String, within limit: Duration = .seconds(60)) async throws -> String {
@@ -55,7 +56,7 @@ package struct ApusHost: Sendable, Hashable {
     /// - Parameters:
     ///   - arguments: The command and its arguments.
     ///   - instance: The node that is asked.
-    ///   - limit: How long it may take.
+    ///   - limit: The timeout.
     /// - Returns: The command's output.
     /// - Throws: ``Command/Failure`` when it fails.
     @discardableResult
@@ -78,10 +79,10 @@ package struct ApusHost: Sendable, Hashable {
         try await shell("systemctl start apus.target")
     }
 
-    /// Starts the nodes of all hosts anew with another configuration, and without bans and rollouts of earlier runs.
+    /// Restarts all nodes with a modified configuration, and deletes the bans and rollouts of earlier runs.
     ///
-    /// - Parameter script: What `sed` makes that configuration by, of the scene's.
-    /// - Throws: ``Command/Failure`` when the nodes do not end or start.
+    /// - Parameter script: A `sed` script that is applied to the default configuration.
+    /// - Throws: ``Command/Failure`` if the nodes do not stop or start.
     package static func restartAll(changing script: String) async throws {
         try await together(all) { try await $0.shell(stop) }
         try await together(all) { host in
@@ -92,17 +93,17 @@ package struct ApusHost: Sendable, Hashable {
         }
     }
 
-    /// The log messages of its nodes since a moment.
+    /// Reads the log messages of the host's nodes.
     ///
-    /// - Parameter since: The moment; the journal is asked by whole seconds.
-    /// - Returns: Lines of the journal.
-    /// - Throws: ``Command/Failure`` when the host does not run.
+    /// - Parameter since: The start time, rounded down to seconds.
+    /// - Returns: The journal lines.
+    /// - Throws: ``Command/Failure`` if the host is not running.
     package func journal(since: Date) async throws -> [Substring] {
         let seconds = Int(since.timeIntervalSince1970)
         return try await shell("journalctl --no-pager --since @\(seconds) --unit 'apus@*'").split(separator: "\n")
     }
 
-    /// The status that the host's shared health socket answers, or 0 for none.
+    /// The status that the host's shared health socket returns, or 0 for none.
     ///
     /// - Returns: 200 when the host is ready, 503 when not.
     package func readiness() async -> Int {
@@ -112,53 +113,53 @@ package struct ApusHost: Sendable, Hashable {
 
 /// A node: one `apus@N.service` of a host.
 package struct Instance: Sendable, Hashable, CustomStringConvertible {
-    /// Its host.
+    /// The host that runs the node.
     package var host: ApusHost
-    /// Its number on the host, from 1.
+    /// The instance number on the host, starting at 1.
     package var number: Int
 
     /// All nodes that run unless a scenario changes that.
     package static let all = ApusHost.all.flatMap(\.instances)
 
-    /// Its name as a member.
+    /// The cluster member name.
     package var name: String { "\(host.container)-\(number)" }
     /// The systemd unit.
     package var unit: String { "apus@\(number).service" }
-    /// Its name.
+    /// The cluster member name.
     package var description: String { name }
 
     private var admin: String { "http://10.231.74.1\(host.number):\(9910 + number)" }
 
     /// Whether it reports that it is ready.
     ///
-    /// - Returns: False also when it does not answer.
+    /// - Returns: False if the node is unready or does not respond.
     package func isReady() async -> Bool {
         await (try? Web.send("GET", admin + "/readyz").status) == 200
     }
 
-    /// Its view of the members.
+    /// The node's view of the members.
     ///
     /// - Returns: Members, itself included.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package func members() async throws -> [Member] {
         try await Web.get(Members.self, admin + "/v1/members").members
     }
 
-    /// Its view of the pools.
+    /// The node's view of the pools.
     ///
     /// - Returns: Pools in the order of the configuration.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package func pools() async throws -> [Pool] {
         try await Web.get(Pools.self, admin + "/v1/pools").pools
     }
 
-    /// Its view of one backend.
+    /// The node's view of one backend.
     ///
     /// - Parameters:
     ///   - name: The backend.
-    ///   - pool: Its pool.
+    ///   - pool: The pool.
     /// - Returns: The view.
-    /// - Throws: When it does not answer, or knows no such backend.
+    /// - Throws: If the request fails, or the backend is unknown.
     package func backend(_ name: String, of pool: String = "web") async throws -> BackendView {
         guard let view = try await pools().first(where: { $0.name == pool })?.backends.first(where: { $0.name == name })
         else { throw SceneError("\(self) knows no backend \(pool)/\(name)") }
@@ -171,7 +172,7 @@ package struct Instance: Sendable, Hashable, CustomStringConvertible {
     ///   - metric: The whole name.
     ///   - labels: A part of the line that must be in it, such as `outcome="replayed"`.
     /// - Returns: The sum, 0 without such lines.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package func counter(_ metric: String, with labels: String = "") async throws -> Double {
         try await raw("metrics").split(separator: "\n")
             .filter { $0.hasPrefix(metric + "{") || $0.hasPrefix(metric + " ") }
@@ -180,19 +181,19 @@ package struct Instance: Sendable, Hashable, CustomStringConvertible {
             .reduce(0, +)
     }
 
-    /// The answer of its admin API to a GET.
+    /// The response of its admin API to a GET.
     ///
     /// - Parameter path: Without the first slash.
     /// - Returns: The body.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package func raw(_ path: String) async throws -> String {
         String(decoding: try await Web.send("GET", admin + "/" + path).body, as: UTF8.self)
     }
 
-    /// The process, as the host numbers it; 0 when none runs.
+    /// Looks up the node's main process.
     ///
-    /// - Returns: Its id.
-    /// - Throws: When the host does not run.
+    /// - Returns: The PID on the host, or 0 if the node is not running.
+    /// - Throws: If the host is not running.
     package func process() async throws -> Int {
         Int(try await host.shell("systemctl show --property=MainPID --value \(unit)")) ?? 0
     }

@@ -1,16 +1,16 @@
 package import Foundation
 
-/// The scene's ACME authority.
+/// The test environment's ACME server.
 package enum Authority {
-    /// Its container's short name, by which hosts reach it too.
+    /// The container's short name, which is also its DNS name.
     package static let container = "authority"
-    /// The URL of its directory.
+    /// The ACME directory URL.
     package static let directory = "https://authority:14000/dir"
 
-    /// Waits until it answers, since it starts at the same time as the hosts.
+    /// Waits for the ACME server to start and fetches its certificates, which change with each start.
     ///
-    /// - Returns: Its own certificate, and the root of those that it issues; both are new after each start.
-    /// - Throws: When it does not answer within half a minute.
+    /// - Returns: The server's TLS certificate and the root CA of the certificates it issues.
+    /// - Throws: If the server does not respond within 30 seconds.
     package static func certificates() async throws -> (own: String, root: String) {
         let root = "curl --silent --fail --cacert /srv/authority/own.pem https://authority:15000/roots/0"
         try await eventually("the authority answers", within: .seconds(30), every: .milliseconds(200)) {
@@ -21,11 +21,11 @@ package enum Authority {
         )
     }
 
-    /// Counts what its log tells of.
+    /// Counts events in the ACME server's log.
     ///
-    /// - Parameter since: The beginning.
-    /// - Returns: The numbers of orders, of requests by which it checked names, and of certificates.
-    /// - Throws: When its log cannot be read.
+    /// - Parameter since: The start time.
+    /// - Returns: The numbers of orders, validation requests and issued certificates.
+    /// - Throws: If the log cannot be read.
     package static func counts(since: Date) async throws -> (orders: Int, questions: Int, certificates: Int) {
         let lines = try await Docker.logs(of: container, since: since).split(separator: "\n")
         func count(_ words: String) -> Int { lines.count { $0.contains(words) } }

@@ -5,25 +5,25 @@ package struct Backend: Sendable, Hashable {
     /// The short name of its container, which is also its name in the pools.
     package var container: String
 
-    /// The programs that can be told to misbehave; `scene/backend.py`.
+    /// The mock backends, which can simulate failures; see `scene/backend.py`.
     package static let programs = ["b1", "b2", "b3", "b4"].map(Backend.init(container:))
     /// The backends that run nginx.
     package static let nginx = ["n1", "n2"].map(Backend.init(container:))
     /// All backends, which are the pool `web`.
     package static let all = programs + nginx
 
-    /// The program b1.
+    /// The mock backend b1.
     package static let b1 = programs[0]
-    /// The program b2.
+    /// The mock backend b2.
     package static let b2 = programs[1]
 
     private var control: String { "http://10.231.74.2\(container.suffix(1)):9000" }
 
-    /// A request that a program got.
+    /// A request that a mock backend received.
     package struct Arrival: Sendable {
         /// When its head had arrived.
         package var begin: Date
-        /// When the answer was sent, or nil when it never was.
+        /// When the response was sent, or nil when it never was.
         package var end: Date?
         /// The path.
         package var path: String
@@ -36,14 +36,14 @@ package struct Backend: Sendable, Hashable {
         package var isCheck: Bool { path == "/health" || path == "/vital" }
     }
 
-    /// Sets how a program behaves from now on, and clears its records.
+    /// Sets a mock backend's behavior and clears its request log.
     ///
     /// - Parameters:
     ///   - mode: One of the modes of `scene/backend.py`.
-    ///   - delay: The time of an answer in the mode `slow`.
-    ///   - work: The mean time of a request to a worker.
-    ///   - vital: Whether `/vital` is answered 200.
-    /// - Throws: When it does not answer.
+    ///   - delay: The response delay in `slow` mode.
+    ///   - work: A worker's mean processing time per request.
+    ///   - vital: Whether `/vital` returns 200.
+    /// - Throws: If the backend does not respond.
     package func tell(
         _ mode: String,
         delay: Duration = .zero,
@@ -59,17 +59,17 @@ package struct Backend: Sendable, Hashable {
         }
     }
 
-    /// Clears a program's records.
+    /// Clears a mock backend's request log.
     ///
-    /// - Throws: When it does not answer.
+    /// - Throws: If the backend does not respond.
     package func forget() async throws {
         _ = try await Web.send("DELETE", control + "/log")
     }
 
-    /// The requests that a program got since its records were cleared.
+    /// Fetches a mock backend's request log.
     ///
-    /// - Returns: Requests and checks in the order of arrival.
-    /// - Throws: When it does not answer.
+    /// - Returns: Requests and health checks in arrival order.
+    /// - Throws: If the backend does not respond.
     package func arrivals() async throws -> [Arrival] {
         let body = try await Web.send("GET", control + "/log").body
         guard let entries = try JSONSerialization.jsonObject(with: body) as? [[Any]] else {
@@ -90,10 +90,10 @@ package struct Backend: Sendable, Hashable {
         }
     }
 
-    /// Requests in flight at each worker of a program, whenever there were any.
+    /// Fetches the in-flight counts of a mock backend's six workers, omitting idle periods.
     ///
-    /// - Returns: By the hundredth of a second since 1970, six counts.
-    /// - Throws: When it does not answer.
+    /// - Returns: The counts, keyed by Unix time in hundredths of a second.
+    /// - Throws: If the backend does not respond.
     package func samples() async throws -> [Int: [Int]] {
         let entries = try await Web.get([[Double]].self, control + "/samples")
         return Dictionary(

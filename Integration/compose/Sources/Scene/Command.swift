@@ -1,14 +1,14 @@
 package import Foundation
 
-/// Runs programs of this machine to their end.
+/// Runs local commands and waits for them to exit.
 package enum Command {
     /// The result of a program.
     package struct Output: Sendable {
-        /// Its exit status; 128 and more after a signal.
+        /// The exit status, or 128 plus the signal number.
         package var status: Int32
-        /// What it wrote to standard output.
+        /// The captured standard output.
         package var standardOutput: Data
-        /// What it wrote to standard error.
+        /// The captured standard error.
         package var standardError: Data
 
         /// Standard output as text, without white space around it.
@@ -21,10 +21,10 @@ package enum Command {
     package struct Failure: Error, CustomStringConvertible {
         /// The program and its arguments.
         package var words: [String]
-        /// Its result.
+        /// The exit status and output.
         package var output: Output
 
-        /// The command, its status and the end of what it said.
+        /// The command, its exit status and the end of its output.
         package var description: String {
             let said = String(decoding: output.standardError + output.standardOutput, as: UTF8.self)
             return "`\(words.joined(separator: " "))` ended with \(output.status): \(said.suffix(500))"
@@ -36,7 +36,7 @@ package enum Command {
     /// - Parameters:
     ///   - words: The program, looked up in the PATH, and its arguments.
     ///   - limit: After this time it is ended by SIGTERM.
-    /// - Returns: Its status and output.
+    /// - Returns: The status and output.
     /// - Throws: When it cannot be started.
     package static func result(_ words: [String], within limit: Duration = .seconds(60)) async throws -> Output {
         try await withCheckedThrowingContinuation { continuation in
@@ -51,7 +51,7 @@ package enum Command {
     /// - Parameters:
     ///   - words: The program, looked up in the PATH, and its arguments.
     ///   - limit: After this time it is ended by SIGTERM, which is a failure.
-    /// - Returns: Its standard output as text, without white space around it.
+    /// - Returns: The standard output as text, without white space around it.
     /// - Throws: ``Failure`` when its status is not 0.
     @discardableResult
     package static func run(_ words: [String], within limit: Duration = .seconds(60)) async throws -> String {

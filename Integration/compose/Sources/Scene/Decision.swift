@@ -1,15 +1,14 @@
 package import Foundation
 
-/// Measures how fast operators' decisions spread.
+/// Measures how fast operator overrides propagate.
 package enum Decision {
-    /// The time between the first and the last node that took over a decision, read from their logs: asking the nodes would take
-    /// longer.
+    /// Measures an override's propagation time from the nodes' logs, since polling would be too slow.
     ///
     /// - Parameters:
-    ///   - words: How their journals tell of it, such as `pool=split weight=4`.
-    ///   - since: A moment before it.
-    /// - Returns: The time.
-    /// - Throws: ``SceneError`` when not each node tells of it once.
+    ///   - words: The log fields to match, such as `pool=split weight=4`.
+    ///   - since: A time before the override was set.
+    /// - Returns: The time between the first and the last node applying it.
+    /// - Throws: ``SceneError`` unless each node logged it once.
     package static func wayToAll(_ words: String, since: Date) async throws -> Duration {
         let line =
             "journalctl --since @\(Int(since.timeIntervalSince1970)) --output short-unix --no-pager "
@@ -17,7 +16,7 @@ package enum Decision {
         let journals = try await together(ApusHost.all) { try await $0.shell(line) }
         let times = journals.flatMap { $0.split(separator: "\n").compactMap { Double($0) } }
         guard times.count == Instance.all.count, let first = times.min(), let last = times.max() else {
-            throw SceneError("\(times.count) nodes tell of \(words)")
+            throw SceneError("\(times.count) nodes logged \(words)")
         }
         return .seconds(last - first)
     }

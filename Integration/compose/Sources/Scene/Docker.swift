@@ -1,11 +1,11 @@
 package import Foundation
 
-/// The containers of the scene by their short names, such as `host1`.
+/// The containers of the test environment by their short names, such as `host1`.
 package enum Docker {
     /// The prefix of all names: containers, networks, images.
     package static let prefix = "apus-compose-"
 
-    /// Every container of the scene.
+    /// Every container of the test environment.
     package static let containers =
         ApusHost.all.map(\.container) + Backend.all.map(\.container) + [
             "front", "own-front", "by-labels", "client", "authority",
@@ -14,10 +14,10 @@ package enum Docker {
     /// Runs a program in a container.
     ///
     /// - Parameters:
-    ///   - container: Its short name.
+    ///   - container: The container's short name.
     ///   - words: The program and its arguments.
-    ///   - limit: How long it may take.
-    /// - Returns: Its standard output.
+    ///   - limit: The timeout.
+    /// - Returns: The standard output.
     /// - Throws: ``Command/Failure`` when it fails.
     @discardableResult
     package static func run(
@@ -31,10 +31,10 @@ package enum Docker {
     /// Runs a line of shell in a container.
     ///
     /// - Parameters:
-    ///   - container: Its short name.
-    ///   - line: What `sh -c` takes.
-    ///   - limit: How long it may take.
-    /// - Returns: Its standard output.
+    ///   - container: The container's short name.
+    ///   - line: The command line for `sh -c`.
+    ///   - limit: The timeout.
+    /// - Returns: The standard output.
     /// - Throws: ``Command/Failure`` when it fails.
     @discardableResult
     package static func shell(
@@ -47,9 +47,9 @@ package enum Docker {
 
     /// Kills all processes of a container at once, as a power cut would.
     ///
-    /// - Parameter container: Its short name.
+    /// - Parameter container: The container's short name.
     /// - Returns: When it ended, as the engine reports it: the command itself may take some seconds longer.
-    /// - Throws: When it does not run.
+    /// - Throws: When it is not running.
     @discardableResult
     package static func kill(_ container: String) async throws -> Date {
         try await Command.run(["docker", "kill", prefix + container])
@@ -59,7 +59,7 @@ package enum Docker {
         return date
     }
 
-    /// Stops a container in an orderly way.
+    /// Stops a container gracefully.
     ///
     /// - Parameter containers: Short names; several are stopped at once.
     /// - Throws: When one is unknown.
@@ -72,7 +72,7 @@ package enum Docker {
         }
     }
 
-    /// Starts containers that were stopped or killed, side by side.
+    /// Starts containers that were stopped or killed, concurrently.
     ///
     /// - Parameter containers: Short names; those that run are left alone.
     /// - Throws: When one does not start.
@@ -88,8 +88,8 @@ package enum Docker {
     /// Changes the number of a service's containers by docker-compose or its successor.
     ///
     /// - Parameters:
-    ///   - service: Its name in docker-compose.yml.
-    ///   - count: How many.
+    ///   - service: The service name in docker-compose.yml.
+    ///   - count: The number.
     /// - Throws: When that fails.
     package static func scale(_ service: String, to count: Int) async throws {
         let isPlugin = try await Command.result(["docker", "compose", "version"]).status == 0
@@ -100,16 +100,16 @@ package enum Docker {
 
     /// The containers of a service that docker-compose has named.
     ///
-    /// - Parameter service: Its name in docker-compose.yml.
+    /// - Parameter service: The service name in docker-compose.yml.
     /// - Returns: The ids of those that run.
-    /// - Throws: When the engine does not answer.
+    /// - Throws: When the engine does not respond.
     package static func containers(of service: String) async throws -> [String] {
         let filter = "label=com.docker.compose.service=\(service)"
         return try await Command.run(["docker", "ps", "--quiet", "--filter", filter])
             .split(separator: "\n").map(String.init)
     }
 
-    /// Stops a container in an orderly way, and removes it.
+    /// Stops a container gracefully, and removes it.
     ///
     /// - Parameter id: As ``containers(of:)`` has it.
     /// - Throws: When it is unknown.
@@ -118,21 +118,21 @@ package enum Docker {
         try await Command.run(["docker", "rm", id])
     }
 
-    /// The containers of the scene that do not run.
+    /// The containers of the test environment that do not run.
     ///
     /// - Returns: Short names.
-    /// - Throws: When the engine does not answer.
+    /// - Throws: When the engine does not respond.
     package static func stopped() async throws -> [String] {
         let running = try await Command.run(["docker", "ps", "--format", "{{.Names}}"])
         let names = Set(running.split(separator: "\n").map(String.init))
         return containers.filter { !names.contains(prefix + $0) }
     }
 
-    /// The output of a container since a moment, with the time of each line.
+    /// The output of a container since a given time, with the time of each line.
     ///
     /// - Parameters:
-    ///   - container: Its short name.
-    ///   - since: The moment.
+    ///   - container: The container's short name.
+    ///   - since: The start time.
     /// - Returns: Lines as `docker logs --timestamps` gives them, standard error included.
     /// - Throws: When the container is unknown.
     package static func logs(of container: String, since: Date) async throws -> String {

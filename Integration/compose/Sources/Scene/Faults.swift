@@ -1,26 +1,26 @@
-/// Faults of the network, which are packet filters on the hosts.
+/// Injects network faults with packet filters on the hosts.
 extension ApusHost {
-    /// A network of the scene.
+    /// A network of the test environment.
     package enum Network: String, Sendable {
-        /// Front and hosts.
+        /// The network between the layer 4 load balancer and the hosts.
         case front = "10.231.71.0/24"
-        /// Hosts among themselves.
+        /// The network between the hosts.
         case gossip = "10.231.72.0/24"
-        /// Hosts and backends.
+        /// The network between the hosts and the backends.
         case backends = "10.231.73.0/24"
     }
 
     /// Cuts this host off from a network, both ways, as if a cable was pulled.
     ///
     /// - Parameter network: The network.
-    /// - Throws: When the host does not run.
+    /// - Throws: When the host is not running.
     package func cut(_ network: Network) async throws {
         try await drop("--source \(network.rawValue)", "--destination \(network.rawValue)")
     }
 
     /// Drops all gossip over UDP, both ways, and leaves TCP open.
     ///
-    /// - Throws: When the host does not run.
+    /// - Throws: When the host is not running.
     package func blockGossipUDP() async throws {
         try await drop(
             "--source \(Network.gossip.rawValue) --protocol udp",
@@ -31,7 +31,7 @@ extension ApusHost {
     /// Drops a share of the packets between hosts, both ways.
     ///
     /// - Parameter share: From 0 to 1, of the packets each way.
-    /// - Throws: When the host does not run, or the kernel has no match `statistic`.
+    /// - Throws: When the host is not running, or the kernel has no match `statistic`.
     package func loseGossip(_ share: Double) async throws {
         // Only at the receiving end, since both ends together would drop more.
         try await shell(
@@ -42,7 +42,7 @@ extension ApusHost {
 
     /// Removes all faults of this host.
     ///
-    /// - Throws: When the host does not run.
+    /// - Throws: When the host is not running.
     package func heal() async throws {
         try await shell("iptables --flush INPUT && iptables --flush OUTPUT")
     }

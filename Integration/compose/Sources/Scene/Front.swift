@@ -1,15 +1,15 @@
 package import Foundation
 
-/// The layer 4 front: HAProxy, and beside it Apus in its place.
+/// The layer 4 load balancer in front of the hosts: HAProxy, or alternatively Apus.
 package enum Front {
-    /// Its address for clients.
+    /// HAProxy's client-facing address.
     package static let address = "10.231.70.10"
-    /// The address for clients of Apus as the front.
+    /// The client-facing address of Apus as the layer 4 load balancer.
     package static let ownAddress = "10.231.70.30"
-    /// The address of the client's container, which the front tells hosts by the PROXY protocol.
+    /// The client container's address, which hosts receive through the PROXY protocol.
     package static let clientAddress = "10.231.70.20"
 
-    /// A host as the front sees it.
+    /// A host as the L4 load balancer sees it.
     package struct Server: Sendable, Equatable {
         /// `UP`, `DOWN`, or a transition such as `UP 1/2`.
         package var state: String
@@ -20,10 +20,10 @@ package enum Front {
         package var isUp: Bool { state.hasPrefix("UP") }
     }
 
-    /// The hosts as the front sees them.
+    /// The hosts as the L4 load balancer sees them.
     ///
     /// - Returns: By the host's name.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package static func servers() async throws -> [String: Server] {
         let text = String(
             decoding: try await Web.send("GET", "http://10.231.74.10:8404/;csv").body,
@@ -45,21 +45,21 @@ package enum Front {
     /// The hosts that get connections.
     ///
     /// - Returns: Names.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package static func up() async throws -> Set<String> {
         Set(try await servers().filter(\.value.isUp).keys)
     }
 
-    /// The hosts that get connections from Apus as the front.
+    /// The hosts that get connections from Apus as the L4 load balancer.
     ///
     /// - Returns: Names.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package static func ownUp() async throws -> Set<String> {
         let pools = try await Web.get(Pools.self, "http://10.231.74.30:9911/v1/pools").pools
         return Set(pools.flatMap(\.backends).filter { $0.state == "up" }.map(\.name))
     }
 
-    /// Sets how the front distributes connections.
+    /// Sets how the L4 load balancer distributes connections.
     ///
     /// - Parameter weights: Shares of hosts 1, 2 and 3, each up to 256.
     /// - Throws: When it does not take them.
@@ -74,11 +74,11 @@ package enum Front {
         }
     }
 
-    /// When and why the front stopped using a host.
+    /// When and why the L4 load balancer stopped using a host.
     ///
     /// - Parameters:
     ///   - host: The host.
-    ///   - since: The beginning.
+    ///   - since: The start time.
     /// - Returns: Times and texts of the log, the earliest first.
     /// - Throws: When the log cannot be read.
     package static func downs(of host: ApusHost, since: Date) async throws -> [(at: Date, why: String)] {
@@ -91,26 +91,26 @@ package enum Front {
     }
 }
 
-/// The node that serves containers by their labels.
+/// The node that discovers containers by their Docker labels.
 package enum LabelNode {
-    /// Its address for clients.
+    /// The client-facing address.
     package static let address = "10.231.70.31"
 
-    /// Its view of the pools.
+    /// The node's view of the pools.
     ///
     /// - Returns: Those of all containers.
-    /// - Throws: When it does not answer.
+    /// - Throws: If the request fails.
     package static func pools() async throws -> [Pool] {
         try await Web.get(Pools.self, "http://10.231.74.31:9911/v1/pools").pools
     }
 }
 
-/// Points in time as Docker writes them.
+/// Parses Docker timestamps.
 package enum Moment {
-    /// Reads `2026-11-25T21:30:05.123456789Z`.
+    /// Parses a timestamp such as `2026-11-25T21:30:05.123456789Z`.
     ///
-    /// - Parameter text: The point in time, in UTC.
-    /// - Returns: The point, or nil when the text is none.
+    /// - Parameter text: The timestamp in UTC.
+    /// - Returns: The date, or nil if the text is invalid.
     package static func parse(_ text: some StringProtocol) -> Date? {
         let parts = text.dropLast(text.hasSuffix("Z") ? 1 : 0).split(separator: ".")
         guard let whole = parts.first, let date = ISO8601DateFormatter().date(from: whole + "Z") else { return nil }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Requests that the client container sends to the front until they are told to end.
+/// A load generator in the client container, which sends requests until it is stopped.
 package final class Load: @unchecked Sendable {
     private let process = Process()
     private let input = Pipe()
@@ -19,10 +19,10 @@ package final class Load: @unchecked Sendable {
     /// Starts a load.
     ///
     /// - Parameters:
-    ///   - rate: Requests a second, on the mean.
+    ///   - rate: Requests a second, on average.
     ///   - options: More options of `scene/load.py`, such as `paths=/slow`.
-    ///   - address: The address that requests go to; by default the front's.
-    ///   - program: `load.py`, or another program of the scene with the same options and output.
+    ///   - address: The address that requests go to; by default the L4 load balancer's.
+    ///   - program: `load.py`, or another program of the test environment with the same options and output.
     /// - Returns: When the first requests were answered, or failed.
     /// - Throws: When that takes longer than 20 s.
     package static func start(
@@ -83,14 +83,14 @@ package final class Load: @unchecked Sendable {
         }
     }
 
-    /// Requests with an outcome so far.
+    /// The number of requests that have succeeded or failed so far.
     package var done: Int { self.lock.withLock { self.progress.answered + self.progress.failed } }
     /// Requests that failed so far.
     package var failed: Int { self.lock.withLock { self.progress.failed } }
 
     /// Waits until a number of requests more are done.
     ///
-    /// - Parameter count: How many.
+    /// - Parameter count: The number.
     /// - Throws: When that takes longer than a minute.
     package func wait(forMore count: Int) async throws {
         let goal = self.done + count

@@ -10,16 +10,16 @@ package struct LoadResult: Sendable {
         package var took: Double
         /// `ok`, or what went wrong.
         package var outcome: String
-        /// The backend that answered, or `none`.
+        /// The backend that responded, or `none`.
         package var backend: String
         /// The address of the host that sent the request to the backend, or `none`.
         package var peer: String
         /// The index of its path among those of the load.
         package var path: Int
-        /// Whether it was sent a second time, because its kept connection had been closed.
+        /// Whether the request was retried because its keep-alive connection had been closed.
         package var again: Bool
 
-        /// Whether it got a complete answer of status 200.
+        /// Whether it got a complete response of status 200.
         package var isOK: Bool { outcome == "ok" }
         /// When it was answered or failed.
         package var end: Date { begin.addingTimeInterval(took) }
@@ -28,12 +28,12 @@ package struct LoadResult: Sendable {
     /// All requests, in the order in which they ended.
     package var requests: [Request]
 
-    /// The number of requests with a complete answer of status 200.
+    /// The number of requests with a complete response of status 200.
     package var answered: Int { requests.count(where: \.isOK) }
-    /// All other requests.
+    /// The failed requests.
     package var failures: [Request] { requests.filter { !$0.isOK } }
 
-    /// The number of failures of each kind, in words.
+    /// The number of failures of each kind as text.
     package var failureText: String {
         let counts = Dictionary(grouping: failures, by: \.outcome).mapValues(\.count)
         if counts.isEmpty { return "0 failed" }
@@ -41,27 +41,27 @@ package struct LoadResult: Sendable {
         return "\(failures.count) failed: " + parts.joined(separator: ", ")
     }
 
-    /// A summary in words.
+    /// A summary as text.
     package var text: String {
         let again = requests.count(where: \.again)
         return "\(answered) answered, \(failureText)" + (again > 0 ? ", \(again) on a second connection" : "")
     }
 
-    /// The time within which a share of the answered requests was answered, in milliseconds.
+    /// Computes a latency percentile of the successful requests.
     ///
     /// - Parameter share: 0.99 for the 99th percentile.
-    /// - Returns: The time, 0 without answers.
+    /// - Returns: Milliseconds, or 0 if no request succeeded.
     package func percentile(_ share: Double) -> Double {
         let times = requests.filter(\.isOK).map(\.took).sorted()
         return times.isEmpty ? 0 : times[min(times.count - 1, Int(share * Double(times.count)))] * 1_000
     }
 
-    /// The part of the requests that began in a span of time.
+    /// Selects the requests that began in a time range.
     ///
     /// - Parameters:
-    ///   - begin: Its begin, or nil for all before the end.
-    ///   - end: Its end, or nil for all after the begin.
-    /// - Returns: Those requests.
+    ///   - begin: The start of the range, or nil for no limit.
+    ///   - end: The end of the range, or nil for no limit.
+    /// - Returns: The selected requests.
     package func between(_ begin: Date?, _ end: Date? = nil) -> LoadResult {
         LoadResult(
             requests: requests.filter { request in
@@ -70,7 +70,7 @@ package struct LoadResult: Sendable {
         )
     }
 
-    /// The share of each backend among the answered requests.
+    /// The share of each backend among the successful requests.
     ///
     /// - Returns: From 0 to 1, by the backend's name.
     package func shares() -> [String: Double] {

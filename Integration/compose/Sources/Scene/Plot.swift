@@ -49,7 +49,7 @@ struct Plot {
         Self.height - Self.bottom - rate / highest * (Self.height - Self.top - Self.bottom)
     }
 
-    /// The picture.
+    /// The SVG document.
     var svg: String {
         var lines = [
             #"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 \#(Int(Self.width)) \#(Int(Self.height))" "#

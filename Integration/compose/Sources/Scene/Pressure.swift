@@ -1,8 +1,8 @@
 import Foundation
 
-/// Measures how much work of this machine waits for a processor, as the kernel accounts for it.
+/// Measures CPU contention with the kernel's pressure stall information.
 ///
-/// Scenarios compare times with limits, so on a busy machine a failure may only mean that the machine is busy.
+/// Scenarios have time limits, so a failure may only mean that the machine is busy.
 enum Pressure {
     /// The time during which something waited for a processor, since the machine's start.
     ///

@@ -2,7 +2,7 @@ package import Foundation
 
 /// The record of a scenario: measured values, failures and events.
 package final class Record: @unchecked Sendable {
-    /// Its name, such as `scale-out`.
+    /// The scenario's name, such as `scale-out`.
     package let name: String
     /// When it began.
     package let begin = Date()
@@ -12,9 +12,9 @@ package final class Record: @unchecked Sendable {
 
     /// The parts of a record.
     package struct Contents: Sendable {
-        /// Measured values in words, in the order in which they were found.
+        /// Measured values as text, in the order in which they were found.
         package var figures: [String] = []
-        /// The failures, in words.
+        /// The failures as text.
         package var failures: [String] = []
         /// Events that plots show.
         package var marks: [Mark] = []
@@ -22,7 +22,7 @@ package final class Record: @unchecked Sendable {
         package var loads: [(title: String, result: LoadResult)] = []
         /// How long it took, in seconds.
         package var seconds: Double = 0
-        /// The part of that time during which something on this machine waited for a processor, if it is known.
+        /// The fraction of the time in which some task waited for a CPU, if known.
         package var pressure: Double?
     }
 
@@ -30,7 +30,7 @@ package final class Record: @unchecked Sendable {
     package struct Mark: Sendable {
         /// The moment.
         package var at: Date
-        /// The event in words.
+        /// The event as text.
         package var what: String
     }
 
@@ -49,13 +49,13 @@ package final class Record: @unchecked Sendable {
 
     /// Records a failure.
     ///
-    /// - Parameter text: The failure in words.
+    /// - Parameter text: The failure as text.
     package func failure(_ text: String) { self.lock.withLock { self.contents.failures.append(text) } }
 
     /// Records an event of now, or of another moment.
     ///
     /// - Parameters:
-    ///   - what: The event in words.
+    ///   - what: The event as text.
     ///   - at: The moment.
     /// - Returns: The moment.
     @discardableResult
@@ -67,7 +67,7 @@ package final class Record: @unchecked Sendable {
     /// Keeps a load for the report's plots.
     ///
     /// - Parameters:
-    ///   - title: Its title.
+    ///   - title: The title.
     ///   - result: What became of its requests.
     package func plot(_ title: String, _ result: LoadResult) {
         self.lock.withLock { self.contents.loads.append((title, result)) }
@@ -83,7 +83,7 @@ package final class Record: @unchecked Sendable {
         }
     }
 
-    /// One line for people: `ok` or `FAILED`, the name, and the figures or what failed.
+    /// A summary line: `ok` or `FAILED`, the name, the failures and the measurements.
     package var line: String {
         let contents = self.now
         let verdict = contents.failures.isEmpty ? "ok     " : "FAILED "

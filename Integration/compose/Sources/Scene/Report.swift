@@ -7,7 +7,7 @@ package actor Report {
     /// The report of this run.
     package static let shared = Report()
 
-    /// The folder for results, which the environment names; by default one in the temporary folder.
+    /// The results directory: `APUS_COMPOSE_OUTPUT`, or a temporary directory by default.
     package static let folder = URL(
         filePath: ProcessInfo.processInfo.environment["APUS_COMPOSE_OUTPUT"]
             ?? NSTemporaryDirectory() + "apus-compose",
@@ -16,10 +16,10 @@ package actor Report {
 
     private var records: [Record] = []
 
-    /// Adds a scenario that has ended, and writes all files anew.
+    /// Adds a scenario that has ended, and writes all files again.
     ///
     /// - Parameter record: The scenario's record.
-    /// - Throws: When the folder cannot be written to.
+    /// - Throws: When the directory cannot be written to.
     package func add(_ record: Record) throws {
         records.append(record)
         let folder = Self.folder
@@ -34,7 +34,7 @@ package actor Report {
     }
 
     private func write(_ text: String, to name: String) throws {
-        // Replaced in one step, since others read the file meanwhile.
+        // Write atomically, since other processes may be reading the file.
         try Data(text.utf8).write(to: Self.folder.appending(path: name), options: .atomic)
     }
 

@@ -1,9 +1,10 @@
 package import Foundation
 
-/// All containers together.
+/// The Docker Compose test environment.
 package enum Scene {
-    /// Restores the state that scenarios expect: all containers run, each host has two instances, backends answer, the network
-    /// has no faults, there are no operators' decisions, the front has even weights, and every node sees all of that.
+    /// Restores the state that scenarios expect: all containers run, each host has two instances, backends respond, the
+    /// network has no faults, there are no overrides, the L4 load balancer has even weights, and every node sees all of
+    /// that.
     ///
     /// - Throws: When that takes longer than a minute.
     package static func reset() async throws {
@@ -18,7 +19,7 @@ package enum Scene {
             try await host.shell("sh /opt/scene/reset-host.sh")
         }
         try await together(Backend.programs) { backend in
-            try await eventually("\(backend.container) obeys", within: .seconds(10)) {
+            try await eventually("\(backend.container) accepts commands", within: .seconds(10)) {
                 try await backend.tell("ok")
                 return true
             }
@@ -29,12 +30,12 @@ package enum Scene {
         try await awaitWhole()
     }
 
-    /// Waits until nothing is missing in the state that scenarios expect.
+    /// Waits until all nodes are ready and all backends are available.
     ///
-    /// - Parameter limit: How long it may take.
-    /// - Throws: When it takes longer than that, with what is missing.
+    /// - Parameter limit: The timeout.
+    /// - Throws: On timeout, with the remaining problem.
     package static func awaitWhole(within limit: Duration = .seconds(60)) async throws {
-        try await eventually("the scene is whole", within: limit, every: .milliseconds(100)) {
+        try await eventually("the cluster is healthy", within: limit, every: .milliseconds(100)) {
             let faults = try await together(Instance.all, fault(of:)).compactMap { $0 }
             if let fault = faults.first { throw SceneError(fault) }
             let up = try await Front.up()
@@ -43,7 +44,7 @@ package enum Scene {
         }
     }
 
-    /// What is missing as one node sees it; nil when nothing is.
+    /// Returns the first problem that a node sees, or nil if there is none.
     @Sendable private static func fault(of node: Instance) async throws -> String? {
         guard await node.isReady() else { return "\(node) is not ready" }
         let alive = Set(try await node.members().filter { $0.state == "alive" && $0.ready }.map(\.name))
@@ -78,8 +79,8 @@ package enum Scene {
     /// Saves the logs of containers and the state of nodes.
     ///
     /// - Parameters:
-    ///   - folder: The folder, which is created.
-    ///   - since: The moment.
+    ///   - folder: The directory, which is created.
+    ///   - since: The start time.
     package static func collect(to folder: URL, since: Date) async {
         try? FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         let seconds = Int(since.timeIntervalSince1970)
@@ -103,7 +104,7 @@ package enum Scene {
 
     private static func keep(_ folder: URL, _ name: String, _ text: () async throws -> String) async {
         let content: String
-        do { content = try await text() } catch { content = "could not be had: \(error)\n" }
+        do { content = try await text() } catch { content = "could not be collected: \(error)\n" }
         try? Data(content.utf8).write(to: folder.appending(path: name))
     }
 }

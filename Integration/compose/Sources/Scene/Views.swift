@@ -1,8 +1,8 @@
 /// An element of `/v1/members`, as far as scenarios read it.
 package struct Member: Decodable, Sendable, Equatable {
-    /// Its name, such as `host1-2`.
+    /// The name, such as `host1-2`.
     package var name: String
-    /// Its address for gossip.
+    /// The gossip address.
     package var address: String
     /// `alive`, `suspect`, `dead` or `left`.
     package var state: String
@@ -18,9 +18,9 @@ struct Members: Decodable {
 
 /// An element of `/v1/pools`, as far as scenarios read it.
 package struct Pool: Decodable, Sendable {
-    /// Its name.
+    /// The name.
     package var name: String
-    /// Its backends.
+    /// The backends.
     package var backends: [BackendView]
 }
 
@@ -30,11 +30,11 @@ struct Pools: Decodable {
 
 /// A backend as a node sees it.
 package struct BackendView: Decodable, Sendable {
-    /// Its name.
+    /// The name.
     package var name: String
-    /// The weight in force.
+    /// The effective weight.
     package var weight: Int
-    /// The weight of the file.
+    /// The weight in the configuration file.
     package var configuredWeight: Int
     /// `up`, `down`, `unchecked` or `draining`.
     package var state: String
@@ -45,9 +45,9 @@ package struct BackendView: Decodable, Sendable {
 
     /// The requests in flight, of the node that was asked and of all nodes.
     package struct InFlight: Decodable, Sendable {
-        /// Those of the node that was asked.
+        /// The count on the queried node.
         package var local: Int
-        /// Those of all nodes, by their last reports.
+        /// The total of all nodes, according to their last reports.
         package var cluster: Int
     }
 }

@@ -1,12 +1,12 @@
-/// Asks again and again until a condition holds.
+/// Polls until a condition is true.
 ///
 /// - Parameters:
-///   - what: The condition in words, for the error.
-///   - limit: How long it may take.
-///   - pause: The time between two looks.
-///   - condition: An error thrown here is a condition that does not hold.
-/// - Returns: How long it took.
-/// - Throws: ``SceneError`` when it took longer than `limit`, with the last error.
+///   - what: A description of the condition, for the error message.
+///   - limit: The timeout.
+///   - pause: The polling interval.
+///   - condition: The condition; throwing counts as false.
+/// - Returns: The elapsed time.
+/// - Throws: ``SceneError`` on timeout, with the last error.
 @discardableResult
 package func eventually(
     _ what: String,

@@ -6,7 +6,7 @@ import FoundationNetworking
 
 /// Sends HTTP requests to addresses of the control network.
 package enum Web {
-    /// An answer.
+    /// A response.
     package struct Answer: Sendable {
         /// The status code.
         package var status: Int
@@ -24,10 +24,10 @@ package enum Web {
     /// Sends one request.
     ///
     /// - Parameters:
-    ///   - method: Its method.
+    ///   - method: The method.
     ///   - address: The URL.
-    ///   - body: Its body, if it has one.
-    /// - Returns: The answer, whatever its status.
+    ///   - body: The body, if it has one.
+    /// - Returns: The response, whatever its status.
     /// - Throws: When there is none within 5 s.
     package static func send(_ method: String, _ address: String, body: Data? = nil) async throws -> Answer {
         guard let url = URL(string: address) else { throw SceneError("no URL: \(address)") }
@@ -45,7 +45,7 @@ package enum Web {
     ///   - type: What the JSON is to be read as; keys are in snake case there.
     ///   - address: The URL.
     /// - Returns: The value.
-    /// - Throws: When there is no answer of 200, or it is no such JSON.
+    /// - Throws: When there is no response of 200, or it is no such JSON.
     package static func get<Value: Decodable>(_ type: Value.Type, _ address: String) async throws -> Value {
         let answer = try await send("GET", address)
         guard answer.status == 200 else { throw SceneError("\(address) answered \(answer.status)") }
@@ -55,9 +55,9 @@ package enum Web {
     }
 }
 
-/// The scene is not in the state that a scenario needs.
+/// The test environment is not in the state that a scenario needs.
 package struct SceneError: Error, CustomStringConvertible {
-    /// What is wrong.
+    /// The error message.
     package var description: String
 
     /// - Parameter description: What is wrong.

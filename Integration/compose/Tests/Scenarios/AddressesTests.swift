@@ -3,8 +3,8 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// What backends learn of clients through a front that passes connections on: the client's address by the front's PROXY
-    /// header, and not by fields that clients send; `ip_hash` tells clients apart, alike on all hosts.
+    /// Backends get the client address from the PROXY header, never from client-supplied headers, and `ip_hash` maps
+    /// clients identically on all hosts.
     @Test(.scenario(.addresses), .enabled(if: ScenarioName.addresses.isChosen), .timeLimit(.minutes(2)))
     func addresses() async throws {
         let scenario = Scenario.current
@@ -17,11 +17,11 @@ extension Scenarios {
             "Forwarded": "for=192.0.2.66", "X-Forwarded-Port": "666",
         ])
         scenario.figure("with a client's own: \(forged["x-forwarded-for"] ?? "none")")
-        scenario.expect(forged["x-forwarded-for"] == Front.clientAddress, "X-Forwarded-For is the client's word")
-        scenario.expect(forged["x-forwarded-proto"] == "http", "X-Forwarded-Proto is the client's word")
-        scenario.expect(forged["x-forwarded-host"] == "compose.example", "X-Forwarded-Host is the client's word")
+        scenario.expect(forged["x-forwarded-for"] == Front.clientAddress, "X-Forwarded-For was spoofed")
+        scenario.expect(forged["x-forwarded-proto"] == "http", "X-Forwarded-Proto was spoofed")
+        scenario.expect(forged["x-forwarded-host"] == "compose.example", "X-Forwarded-Host was spoofed")
         scenario.expect(forged["forwarded"] == nil, "Forwarded is passed on")
-        scenario.expect(forged["x-forwarded-port"] != "666", "X-Forwarded-Port is the client's word")
+        scenario.expect(forged["x-forwarded-port"] != "666", "X-Forwarded-Port was spoofed")
 
         let answer = try await Docker.shell(
             in: "client",
@@ -36,12 +36,12 @@ extension Scenarios {
         try await Self.checkHashes(scenario)
     }
 
-    /// Sends requests from twenty addresses through the front, six from each, so that they pass all hosts.
+    /// Sends requests from twenty addresses through the L4 load balancer, six from each, so that they pass all hosts.
     private static func checkHashes(_ scenario: Scenario) async throws {
         var places: Set<String> = []
         var wanderers: [String] = []
         for number in 11...30 {
-            // In the front's own container any number of loopback addresses can be used.
+            // In the L4 load balancer's own container any number of loopback addresses can be used.
             let source = "127.0.0.\(number)"
             let fields = try await Docker.shell(
                 in: "front",
@@ -57,14 +57,14 @@ extension Scenarios {
         }
         scenario.figure("20 addresses went to \(places.count) of 4 backends by ip_hash")
         scenario.expect(wanderers.isEmpty, "ip_hash sent one client to several backends: \(wanderers)")
-        scenario.expect(places.count > 1, "ip_hash took all clients for one: \(places)")
+        scenario.expect(places.count > 1, "ip_hash sent all clients to one backend: \(places)")
     }
 
-    /// The header fields that a backend got, with names in lower case.
+    /// The headers that a backend got, with names in lower case.
     static func echo(_ fields: [String: String], by front: String = Front.address) async throws -> [String: String] {
         struct Echo: Decodable { var fields: [[String]] }
         let options = fields.sorted { $0.key < $1.key }.flatMap { ["--header", "\($0.key): \($0.value)"] }
-        // All backends of the pool `split` are programs that return what they got.
+        // All backends of the pool `split` can echo the request.
         let address = ["--header", "Host: compose.example", "http://\(front)/split/echo"]
         let text = try await Docker.run(
             in: "client",

@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Random, mangled, oversized and replayed packets, and a node with another key: nothing changes.
+    /// Random, corrupt, oversized and replayed gossip packets, and a node with the wrong key, have no effect.
     @Test(.scenario(.attack), .enabled(if: ScenarioName.attack.isChosen), .timeLimit(.minutes(2)))
     func attack() async throws {
         let scenario = Scenario.current
@@ -22,7 +22,7 @@ extension Scenarios {
         }
         scenario.expect(result.failures.isEmpty, result.failureText)
         for (node, members) in try await Self.views() {
-            scenario.expect(members == before[node], "\(node) sees other members than before: \(members)")
+            scenario.expect(members == before[node], "\(node) has a changed member list: \(members)")
         }
         let after = try await Self.rejected(target)
         var counts: [String] = []
@@ -57,7 +57,7 @@ extension Scenarios {
         scenario.expect(said.contains("OK"), "the intruder's file is not valid: \(said)")
         for node in Instance.all {
             let names = try await node.members().map(\.name)
-            scenario.expect(!names.contains("rogue"), "\(node) took the intruder in")
+            scenario.expect(!names.contains("rogue"), "\(node) admitted the intruder")
         }
     }
 

@@ -46,7 +46,7 @@ extension Scenarios {
 
     private static func cure(_ backend: Backend, _ fault: String, _ scenario: Scenario) async throws -> Date {
         if fault == "dies" { try await Docker.start([backend.container]) }
-        try await eventually("b1 obeys", within: .seconds(10)) {
+        try await eventually("b1 accepts commands", within: .seconds(10)) {
             try await backend.tell("ok")
             return true
         }

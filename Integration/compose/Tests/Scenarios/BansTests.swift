@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// 200 clients come by an uneven front; the three that misbehave are refused by every host within a second, and nobody else is.
+    /// Of 200 unevenly distributed clients, exactly the three abusive ones are banned on every host within a second.
     @Test(.scenario(.bans), .enabled(if: ScenarioName.bans.isChosen), .timeLimit(.minutes(3)))
     func bans() async throws {
         struct Crowd: Decodable {
@@ -35,7 +35,7 @@ extension Scenarios {
         }
         let counts = try await together(Instance.all) { try await $0.counter("apus_bans") }
         scenario.expect(counts.allSatisfy { $0 == 3 }, "nodes have \(counts) bans")
-        // Bans hold without rules too, so they would outlast the scenario.
+        // Bans persist after their rules are removed, so they would affect later scenarios.
         try await ApusHost.restartAll(changing: "")
     }
 }

@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Host 3 joins as a clone of host 2, under its name: both serve, host 2 keeps the names, and both say what is wrong.
+    /// Host 3 joins with host 2's name: both serve, host 2 keeps its member names, and both log the conflict.
     @Test(.scenario(.clone), .enabled(if: ScenarioName.clone.isChosen), .timeLimit(.minutes(3)))
     func clone() async throws {
         let scenario = Scenario.current
@@ -16,14 +16,14 @@ extension Scenarios {
             scenario.record.mark("its clone joins")
             let took = try await eventually("host1 knows both", within: .seconds(20), Self.areBothKnown)
             scenario.figure("both had names \(Scenario.text(took)) after the clone's start")
-            try await eventually("the front uses three hosts", within: .seconds(20)) { try await Front.up().count == 3 }
+            try await eventually("HAProxy uses three hosts", within: .seconds(20)) { try await Front.up().count == 3 }
             joined = scenario.record.mark("in use")
             try await load.wait(forMore: 600)
             let isKnown = try await Self.areBothKnown()
             scenario.expect(isKnown, "the names have changed since")
             try await Self.expectTold(by: original, and: clone, since: since, scenario)
             let downs = try await Front.downs(of: original, since: since)
-            scenario.expect(downs.isEmpty, "the front took \(original.container) out: \(downs.map(\.why))")
+            scenario.expect(downs.isEmpty, "HAProxy took \(original.container) out: \(downs.map(\.why))")
         }
         scenario.expect(result.failures.isEmpty, result.failureText)
         let served = result.between(joined).hosts
@@ -47,7 +47,7 @@ extension Scenarios {
         return true
     }
 
-    /// The logs of both hosts say whose name it is, for each of their nodes.
+    /// Checks that both hosts log the name conflict for each of their nodes.
     private static func expectTold(
         by original: ApusHost,
         and clone: ApusHost,

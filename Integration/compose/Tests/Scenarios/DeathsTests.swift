@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// A host that loses power, a node that is killed, a node that hangs: only what was in flight there fails.
+    /// When a host loses power, or a node is killed or hangs, only its in-flight requests fail.
     @Test(.scenario(.deaths), .enabled(if: ScenarioName.deaths.isChosen), .timeLimit(.minutes(5)))
     func deaths() async throws {
         let scenario = Scenario.current
@@ -30,7 +30,7 @@ extension Scenarios {
         try await Scene.awaitWhole()
     }
 
-    /// SIGSTOP: the others take the node for dead, the watchdog kills it, and systemd starts it again.
+    /// After SIGSTOP, the cluster declares the node dead, the watchdog kills it, and systemd restarts it.
     private static func nodeHung(_ scenario: Scenario) async throws {
         let host = ApusHost.third
         var back = Date()
@@ -40,11 +40,11 @@ extension Scenarios {
             let begin = ContinuousClock.now
             let epoch = try await Self.epoch(of: "host3-1")
             try await host.shell("systemctl kill --kill-who=main --signal=STOP apus@1")
-            try await eventually("the others give host3-1 up", within: .seconds(20)) {
+            try await eventually("host3-1 is declared dead", within: .seconds(20)) {
                 try await Self.state(of: "host3-1") == "dead"
             }
             scenario.record.mark("given up")
-            scenario.expect("giving up a hung node", took: ContinuousClock.now - begin, within: .seconds(10))
+            scenario.expect("detecting a hung node", took: ContinuousClock.now - begin, within: .seconds(10))
             back = try await Self.awaitReturn(of: host.instance(1), since: epoch, within: .seconds(40), scenario)
             scenario.expect("a hung node's return", took: ContinuousClock.now - begin, within: .seconds(30))
             try await load.wait(forMore: 300)
@@ -53,7 +53,7 @@ extension Scenarios {
         try await Scene.awaitWhole()
     }
 
-    /// `docker kill`: the host cannot announce its end, and its addresses do not answer.
+    /// `docker kill`: the host cannot announce its end, and its addresses do not respond.
     private static func hostKilled(_ scenario: Scenario) async throws {
         let host = ApusHost.second
         var givenUp = Date()
@@ -61,24 +61,24 @@ extension Scenarios {
             try await load.wait(forMore: 300)
             scenario.record.mark("docker kill host2")
             let died = try await Docker.kill(host.container)
-            try await eventually("the front gives host2 up", within: .seconds(20)) {
+            try await eventually("HAProxy marks host2 down", within: .seconds(20)) {
                 try await !Front.up().contains(host.container)
             }
             let down = try await Front.downs(of: host, since: died).first?.at ?? Date()
             let noticed = Duration.seconds(down.timeIntervalSince(died))
-            scenario.expect("the front's notice of a killed host", took: noticed, within: .seconds(5))
-            try await eventually("the others give host2-1 and host2-2 up", within: .seconds(20)) {
+            scenario.expect("HAProxy's detection of a killed host", took: noticed, within: .seconds(5))
+            try await eventually("host2-1 and host2-2 are declared dead", within: .seconds(20)) {
                 let states = try await [Self.state(of: "host2-1"), Self.state(of: "host2-2")]
                 return states == ["dead", "dead"]
             }
             let dead = Duration.seconds(Date().timeIntervalSince(died))
             givenUp = scenario.record.mark("given up")
-            scenario.expect("giving up a killed host", took: dead, within: .seconds(10))
+            scenario.expect("detecting a killed host", took: dead, within: .seconds(10))
             try await load.wait(forMore: 600)
             scenario.record.mark("docker start host2")
             let started = ContinuousClock.now
             try await Docker.start([host.container])
-            try await eventually("the front uses host2", within: .seconds(40)) {
+            try await eventually("HAProxy uses host2", within: .seconds(40)) {
                 try await Front.up().contains(host.container)
             }
             scenario.record.mark("in use")
@@ -88,7 +88,7 @@ extension Scenarios {
         Self.expectLimited(result, until: givenUp, scenario)
     }
 
-    /// Waits until a node of a new process is ready; returns the moment.
+    /// Waits until a node has restarted and is ready, and returns that time.
     private static func awaitReturn(
         of node: Instance,
         since epoch: Int,
@@ -104,13 +104,13 @@ extension Scenarios {
 
     /// Checks that only as many requests failed as connections were open through the host, and none that began after the fault.
     static func expectLimited(_ result: LoadResult, until end: Date, _ scenario: Scenario) {
-        // A load of 200 a second whose answers take some milliseconds keeps a few connections open in all.
+        // A load of 200 a second whose responses take some milliseconds keeps a few connections open in all.
         let allowed = 30
         scenario.expect(result.failures.count <= allowed, "\(result.failureText); at most \(allowed) were in flight")
         let later = result.between(end)
         scenario.expect(later.failures.isEmpty, "when the fault was over: \(later.failureText)")
         let answersOfOwn = result.failures.count { $0.outcome.hasPrefix("status") }
-        scenario.expect(answersOfOwn == 0, "\(answersOfOwn) answers said that Apus could not serve")
+        scenario.expect(answersOfOwn == 0, "\(answersOfOwn) responses had an error status")
     }
 
     /// The state of a member as host 1 sees it.

@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// `apus drain --wait` through one node during long requests: none is cut off, none is new anywhere after 500 ms.
+    /// `apus drain --wait` lets long requests finish, and no node sends new ones after 500 ms.
     @Test(.scenario(.drain), .enabled(if: ScenarioName.drain.isChosen), .timeLimit(.minutes(2)))
     func drain() async throws {
         let scenario = Scenario.current
@@ -28,7 +28,7 @@ extension Scenarios {
             try await load.wait(forMore: 120)
         }
         let took = try await Decision.wayToAll("draining=true pool=split", since: began)
-        scenario.expect("the drain's way to all nodes", took: took, within: .milliseconds(500))
+        scenario.expect("drain propagation", took: took, within: .milliseconds(500))
         scenario.expect(result.failures.isEmpty, result.failureText)
 
         let arrivals = try await backend.arrivals().filter { !$0.isCheck && $0.port == 8000 }
@@ -38,7 +38,7 @@ extension Scenarios {
             "\(late.count) of \(arrivals.count) requests reached b1 later than 500 ms after the drain"
         )
         let cut = arrivals.count { $0.end == nil }
-        scenario.expect(cut == 0, "\(cut) requests at b1 got no answer")
+        scenario.expect(cut == 0, "\(cut) requests at b1 got no response")
         let inFlight = arrivals.count { $0.begin < decided && ($0.end ?? .distantFuture) > decided }
         scenario.expect(inFlight > 0, "nothing was in flight at b1 when the drain began")
         let lastEnd = arrivals.compactMap(\.end).max() ?? decided

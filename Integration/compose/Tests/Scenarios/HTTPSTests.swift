@@ -3,10 +3,10 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Hosts get `tls: auto` by a reload under load: they order one certificate, and still have it after a power cut without the
-    /// authority.
+    /// Enabling `tls: auto` under load orders one certificate, which survives a power cut while the ACME server is
+    /// down.
     ///
-    /// The authority's requests come through the front, which sends them to any host.
+    /// Validation requests pass through the layer 4 load balancer and may reach any host.
     @Test(.scenario(.https), .enabled(if: ScenarioName.https.isChosen), .timeLimit(.minutes(4)))
     func https() async throws {
         let scenario = Scenario.current
@@ -35,10 +35,10 @@ extension Scenarios {
 
         try await Docker.stop([Authority.container])
         try await together(ApusHost.all) { try await Docker.kill($0.container) }
-        try await eventually("the front has noticed", within: .seconds(20)) { try await Front.up().isEmpty }
+        try await eventually("HAProxy has noticed", within: .seconds(20)) { try await Front.up().isEmpty }
         try await Docker.start(ApusHost.all.map(\.container))
         try await eventually("a host is back", within: .seconds(60)) { try await !Front.up().isEmpty }
-        // The certificate that is shown first, and not a later one.
+        // The very first connection must get the stored certificate.
         let first = try await Self.serials(connections: 1)
         scenario.expect(first == [serial], "after a power cut the first connection was shown \(first)")
         try await Scene.awaitWhole()
@@ -46,7 +46,7 @@ extension Scenarios {
         scenario.expect(later == serial, "after a power cut nodes show \(later) in place of \(serial)")
     }
 
-    /// What a user adds to the file: the authority, `tls: auto`, and a route that names the host.
+    /// The configuration changes: the ACME server, `tls: auto`, and a route with a host name.
     private static let additions = [
         #"s|^listeners:|certificates:\n  authority: {url: "\#(Authority.directory)", ca: /etc/apus/ca.pem}\n\n&|"#,
         "s|^    tls: .*|    tls: auto|",
@@ -86,7 +86,7 @@ extension Scenarios {
         }
     }
 
-    /// Checks that clients which only trust the authority are served, and that all nodes show the same certificate.
+    /// Checks that clients which only trust the CA are served, and that all nodes present the same certificate.
     ///
     /// - Returns: Its serial number.
     private static func expectOneCertificate(_ scenario: Scenario) async throws -> String {
@@ -103,13 +103,13 @@ extension Scenarios {
         let expiries = Set(try await Self.expiries())
         scenario.figure("\(answers.count) requests: \(Set(answers).sorted()); on 24 connections: \(serials)")
         let isServed = answers.count == 12 && Set(answers) == ["200 by HTTP/2"]
-        scenario.expect(isServed, "clients were answered \(Set(answers).sorted())")
+        scenario.expect(isServed, "clients received \(Set(answers).sorted())")
         scenario.expect(serials.count == 1, "clients were shown \(serials)")
         scenario.expect(expiries.count == 1, "nodes have certificates until \(expiries)")
         return serials.first ?? "none"
     }
 
-    /// The serial numbers of the certificates that the front's hosts show, one after another.
+    /// The serial numbers of the certificates that the L4 load balancer's hosts present, one after another.
     private static func serials(connections: Int) async throws -> Set<String> {
         let said = try await Docker.shell(
             in: "client",

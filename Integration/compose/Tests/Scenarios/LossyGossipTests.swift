@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Gossip has TCP only, and then loses a fifth of its packets: no member is taken for dead, and decisions arrive.
+    /// With UDP blocked, and then with 20% packet loss, no member is declared dead and overrides still propagate.
     @Test(.scenario(.lossyGossip), .enabled(if: ScenarioName.lossyGossip.isChosen), .timeLimit(.minutes(3)))
     func lossyGossip() async throws {
         let scenario = Scenario.current
@@ -24,7 +24,7 @@ extension Scenarios {
         let deaths = try await together(ApusHost.all) { host in
             try await host.journal(since: scenario.record.begin).count { $0.contains("member declared dead") }
         }.reduce(0, +)
-        scenario.expect(deaths == 0, "members were given up \(deaths) times by the journals")
+        scenario.expect(deaths == 0, "members were declared dead \(deaths) times")
     }
 
     /// Compares what all nodes see for a while, and changes a weight in the middle.
@@ -50,7 +50,7 @@ extension Scenarios {
             try await Task.sleep(for: .milliseconds(50))
         }
         scenario.figure("\(what): \(looks) looks, \(suspicions) suspicions, \(lost.count) held dead")
-        scenario.expect(lost.isEmpty, "\(what): held dead were \(lost.sorted())")
+        scenario.expect(lost.isEmpty, "\(what): declared dead: \(lost.sorted())")
     }
 
     private static func decide(_ weight: Int, _ what: String, _ scenario: Scenario) async throws {
@@ -58,6 +58,6 @@ extension Scenarios {
         let took = try await eventually("a weight arrives everywhere", within: .seconds(15)) {
             try await together(Instance.all) { try await $0.backend("b1").weight }.allSatisfy { $0 == weight }
         }
-        scenario.expect("\(what): a decision's way to all nodes", took: took, within: .seconds(5))
+        scenario.expect("\(what): override propagation", took: took, within: .seconds(5))
     }
 }

@@ -45,7 +45,7 @@ extension Scenarios {
             try await Self.expectUnharmed(.first, since: since, scenario)
             for host in faulty {
                 let readiness = await host.readiness()
-                scenario.expect(readiness == 503, "\(host.container) answers \(readiness) on its health socket")
+                scenario.expect(readiness == 503, "\(host.container) returns \(readiness) on its health socket")
             }
             scenario.record.mark("mended")
             let began = ContinuousClock.now
@@ -72,11 +72,11 @@ extension Scenarios {
         scenario.figure("host1 named \(names.count) nodes \(took) after their start")
     }
 
-    /// Checks that a host has not lost a backend since a moment, not even briefly.
+    /// Checks that a host has not lost a backend since a given time, not even briefly.
     private static func expectUnharmed(_ host: ApusHost, since: Date, _ scenario: Scenario) async throws {
         let lost = try await host.journal(since: since).filter { $0.contains("backend is down") }
         scenario.expect(lost.isEmpty, "\(host.container) lost backends: \(lost.prefix(3).joined(separator: ", "))")
         let up = try await Front.up()
-        scenario.expect(up == [host.container], "the front uses \(up.sorted()), not \(host.container) alone")
+        scenario.expect(up == [host.container], "HAProxy uses \(up.sorted()), not \(host.container) alone")
     }
 }

@@ -11,7 +11,7 @@ extension Scenarios {
         try await Self.ordinaryPoolDown(scenario)
     }
 
-    /// All nodes become unready; the front has no host left, and ends its clients' connections at once.
+    /// All nodes become unready; the L4 load balancer has no host left, and ends its clients' connections at once.
     private static func criticalPoolDown(_ scenario: Scenario) async throws {
         let vital = Array(Backend.programs.suffix(2))
         var out = Date()
@@ -20,18 +20,18 @@ extension Scenarios {
             scenario.record.mark("critical pool down")
             let begin = ContinuousClock.now
             try await together(vital) { try await $0.tell("ok", vital: false) }
-            try await eventually("the front uses nobody", within: .seconds(15)) { try await Front.up().isEmpty }
+            try await eventually("HAProxy uses no host", within: .seconds(15)) { try await Front.up().isEmpty }
             out = scenario.record.mark("no host ready")
             scenario.expect("no host in use", took: ContinuousClock.now - begin, within: .seconds(5))
             for host in ApusHost.all {
                 let readiness = await host.readiness()
-                scenario.expect(readiness == 503, "\(host.container) answers \(readiness) on its health socket")
+                scenario.expect(readiness == 503, "\(host.container) returns \(readiness) on its health socket")
             }
             try await load.wait(forMore: 100)
             back = scenario.record.mark("critical pool up")
             let healed = ContinuousClock.now
             try await together(vital) { try await $0.tell("ok") }
-            try await eventually("the front uses all", within: .seconds(15)) { try await Front.up().count == 3 }
+            try await eventually("HAProxy uses all", within: .seconds(15)) { try await Front.up().count == 3 }
             scenario.expect("all hosts in use again", took: ContinuousClock.now - healed, within: .seconds(5))
             scenario.record.mark("in use")
             try await load.wait(forMore: 100)
@@ -47,7 +47,7 @@ extension Scenarios {
         scenario.expect(later.failures.isEmpty, "after the return: \(later.failureText)")
     }
 
-    /// Nodes stay ready and answer 503 with the reason, since other hosts could do no better.
+    /// Nodes stay ready and return 503 with the reason, since other hosts could do no better.
     private static func ordinaryPoolDown(_ scenario: Scenario) async throws {
         var down = Date()
         let result = try await scenario.under(rate: 50, title: "all backends of the pool web are down") { load in
@@ -60,9 +60,9 @@ extension Scenarios {
             down = scenario.record.mark("all down")
             try await load.wait(forMore: 250)
             let up = try await Front.up()
-            scenario.expect(up.count == 3, "the front uses \(up.sorted()) alone")
+            scenario.expect(up.count == 3, "HAProxy uses \(up.sorted()) alone")
         }
-        // A node that has heard of a backend's end from others tries it until two checks of its own have failed, too.
+        // A node keeps trying a backend that other members report as down until two local checks have failed.
         let settled = down.addingTimeInterval(3)
         let (early, late) = (result.between(down, settled), result.between(settled))
         for (time, codes) in [(early, ["502", "503", "504"]), (late, ["503"])] {

@@ -9,7 +9,7 @@ extension Scenarios {
         let scenario = Scenario.current
         try await eventually("it uses all hosts", within: .seconds(10)) { try await Front.ownUp().count == 3 }
         let client = try await Self.echo([:], by: Front.ownAddress)["x-forwarded-for"] ?? "nobody"
-        scenario.expect(client == Front.clientAddress, "hosts take \(client) for the client")
+        scenario.expect(client == Front.clientAddress, "hosts see the client address as \(client)")
 
         var killing = Date()
         var givenUp = Date()
@@ -24,15 +24,15 @@ extension Scenarios {
             try await eventually("it uses host1 alone", within: .seconds(20)) { try await Front.ownUp() == ["host1"] }
             let noticed = scenario.record.mark("noticed")
             let took = Duration.seconds(noticed.timeIntervalSince(try await killed))
-            scenario.expect("Apus's notice of a killed host", took: took, within: .seconds(5))
-            try await eventually("host1 gives host2-1 and host2-2 up", within: .seconds(20)) {
+            scenario.expect("Apus's detection of a killed host", took: took, within: .seconds(5))
+            try await eventually("host1 declares host2-1 and host2-2 dead", within: .seconds(20)) {
                 let states = try await [Self.state(of: "host2-1"), Self.state(of: "host2-2")]
                 return states == ["dead", "dead"]
             }
             givenUp = scenario.record.mark("given up")
             try await load.wait(forMore: 600)
         }
-        // Connections end with the processes, and the engine reports the end later.
+        // Connections close when the processes die, which is before Docker reports the exit.
         let early = LoadResult(requests: result.failures.filter { $0.end < killing })
         scenario.expect(early.failures.isEmpty, "before the kill: \(early.failureText)")
         Self.expectLimited(result, until: givenUp, scenario)

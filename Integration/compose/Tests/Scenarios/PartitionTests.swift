@@ -3,9 +3,9 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Host 3 is cut off from the others.
+    /// Host 3 is partitioned from the others.
     ///
-    /// Both sides go on serving and take decisions, which hold on all hosts after the partition.
+    /// Both sides keep serving and accept overrides, which are merged afterwards.
     @Test(.scenario(.partition), .enabled(if: ScenarioName.partition.isChosen), .timeLimit(.minutes(3)))
     func partition() async throws {
         let scenario = Scenario.current
@@ -28,11 +28,11 @@ extension Scenarios {
         scenario.expect(served.count == 3, "only \(served.sorted()) served during the partition")
     }
 
-    /// Waits until each side takes the other one for dead.
+    /// Waits until each side declares the other dead.
     private static func awaitSides(_ scenario: Scenario, since begin: ContinuousClock.Instant) async throws {
         let sides = [ApusHost.first.instances + ApusHost.second.instances, ApusHost.third.instances]
         let names = sides.map { Set($0.map(\.name)) }
-        try await eventually("each side gives the other one up", within: .seconds(20)) {
+        try await eventually("each side declares the other dead", within: .seconds(20)) {
             for (side, own) in zip(sides, names) {
                 let views = try await together(side) { try await $0.members() }
                 let alive = views.map { Set($0.filter { $0.state == "alive" }.map(\.name)) }
@@ -41,14 +41,14 @@ extension Scenarios {
             return true
         }
         scenario.record.mark("given up")
-        scenario.expect("each side's giving up the other", took: ContinuousClock.now - begin, within: .seconds(10))
+        scenario.expect("partition detection", took: ContinuousClock.now - begin, within: .seconds(10))
     }
 
-    /// A weight on the one side, a drain on the other; each holds on its side alone.
+    /// Sets a weight on one side and a drain on the other, and checks that each applies only to its side.
     private static func decideOnBothSides() async throws {
         try await ApusHost.first.apus("weight", "web/b1", "3")
         try await ApusHost.third.apus("drain", "web/b2")
-        try await eventually("each decision holds on its side", within: .seconds(5)) {
+        try await eventually("each override applies on its side", within: .seconds(5)) {
             let other = ApusHost.second.instance(2)
             let cutOff = ApusHost.third.instance(2)
             let weights = try await [other.backend("b1").weight, cutOff.backend("b1").weight]
@@ -62,13 +62,13 @@ extension Scenarios {
         try await ApusHost.third.heal()
         try await Scene.awaitWhole(within: .seconds(30))
         scenario.expect("agreement after healing", took: ContinuousClock.now - began, within: .seconds(5))
-        try await eventually("both decisions hold on all nodes", within: .seconds(30)) {
+        try await eventually("both overrides apply on all nodes", within: .seconds(30)) {
             try await together(Instance.all) { node in
                 let weight = try await node.backend("b1").weight
                 let state = try await node.backend("b2").state
                 return weight == 3 && state == "draining"
             }.allSatisfy { $0 }
         }
-        scenario.expect("merging the decisions", took: ContinuousClock.now - began, within: .seconds(5))
+        scenario.expect("merging the overrides", took: ContinuousClock.now - began, within: .seconds(5))
     }
 }

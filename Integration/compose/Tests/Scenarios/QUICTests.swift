@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// HTTP/3: all instances restart one after another under load, and a download goes on at another port and another host.
+    /// HTTP/3 survives a rolling restart under load, and a download migrates to another port and another host.
     @Test(.scenario(.quic), .enabled(if: ScenarioName.quic.isChosen), .timeLimit(.minutes(4)))
     func quic() async throws {
         try await together(ApusHost.all) { try await $0.shell("sh /opt/scene/http3-host.sh") }
@@ -57,7 +57,7 @@ extension Scenarios {
         }
     }
 
-    /// Runs the clients where the front is, since HAProxy passes no UDP on.
+    /// Runs the clients in HAProxy's container, since HAProxy does not forward UDP.
     private static func client<Result: Decodable>(_ words: [String]) async throws -> Result {
         let said = try await Docker.run(in: "front", ["python3", "/opt/scene/http3.py"] + words, within: .seconds(200))
         return try JSONDecoder().decode(Result.self, from: Data(said.utf8))

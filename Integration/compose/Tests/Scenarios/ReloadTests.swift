@@ -24,7 +24,7 @@ extension Scenarios {
         }
         scenario.expect(result.failures.isEmpty, result.failureText)
         let again = result.requests.count(where: \.again)
-        scenario.expect(again == 0, "\(again) kept connections were closed")
+        scenario.expect(again == 0, "\(again) keep-alive connections were closed")
         let nginx = Set(Backend.nginx.map(\.container))
         for span in spans {
             let backends = Set(result.between(span.begin, span.end).requests.filter { $0.path == 0 }.map(\.backend))
@@ -44,7 +44,8 @@ extension Scenarios {
         "s/api.example/next.example/",
     ].joined(separator: "; ")
 
-    /// Reloads all hosts with the scene's configuration, changed or unchanged, and waits until all nodes have it.
+    /// Reloads all hosts with the test environment's configuration, changed or unchanged, and waits until all nodes
+    /// have it.
     static func reload(changed isChanged: Bool) async throws {
         try await together(ApusHost.all) { host in
             try await host.shell(
@@ -58,12 +59,12 @@ extension Scenarios {
         let wanted = isChanged ? 3 : 0
         try await eventually("nodes have \(wanted) changes", within: .seconds(10), every: .milliseconds(50)) {
             let counts = try await together(Instance.all, Self.changesInForce)
-            guard counts.allSatisfy({ $0 == wanted }) else { throw SceneError("they have \(counts)") }
+            guard counts.allSatisfy({ $0 == wanted }) else { throw SceneError("nodes have \(counts)") }
             return true
         }
     }
 
-    /// How many of the changes that can be seen at a node are in force there: those of backends, listener and certificate.
+    /// Counts how many of the backend, listener and certificate changes a node has applied.
     @Sendable private static func changesInForce(at node: Instance) async throws -> Int {
         let backends = try await node.pools().filter { $0.name == "split" }.flatMap(\.backends).map(\.name)
         let status = try await node.raw("v1/status")
@@ -72,7 +73,7 @@ extension Scenarios {
             .count { $0 }
     }
 
-    /// Tries a file with an error, which systemd and `apus reload` refuse, the latter with the place of the error.
+    /// Checks that systemd and `apus reload` reject an invalid file, and that `apus reload` reports the error.
     private static func offerBadFile(_ scenario: Scenario) async throws {
         let said = try await together(ApusHost.all) { host in
             try await host.shell(
@@ -86,7 +87,7 @@ extension Scenarios {
         }
         scenario.figure("of a bad file: \(said[0].split(whereSeparator: \.isNewline).joined(separator: ", "))")
         let isTold = said.allSatisfy { $0.contains("ip_hush") && $0.hasSuffix("status 78") && !$0.contains("taken") }
-        scenario.expect(isTold, "a bad file was answered \(said)")
+        scenario.expect(isTold, "reloading an invalid file printed \(said)")
         let inForce = try await together(Instance.all, Self.changesInForce)
         scenario.expect(inForce.allSatisfy { $0 == 0 }, "a bad file left changes in force: \(inForce)")
     }

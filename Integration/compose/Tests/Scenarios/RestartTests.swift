@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// All hosts lose power and come back at once: decisions hold, and the backends are not flooded with checks.
+    /// After all hosts lose power and restart together, overrides persist and health checks do not flood the backends.
     @Test(.scenario(.restart), .enabled(if: ScenarioName.restart.isChosen), .timeLimit(.minutes(3)))
     func restart() async throws {
         let scenario = Scenario.current
@@ -32,7 +32,7 @@ extension Scenarios {
     }
 
     private static func awaitDecisions(within limit: Duration) async throws {
-        try await eventually("both decisions hold on all nodes", within: limit) {
+        try await eventually("both overrides apply on all nodes", within: limit) {
             try await together(Instance.all) { node in
                 let weight = try await node.backend("b2", of: "split").weight
                 let state = try await node.backend("b1").state

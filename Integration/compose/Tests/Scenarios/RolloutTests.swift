@@ -3,8 +3,8 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Rolls out under load: a good configuration, one with a syntax error, one that one host cannot take, and one that makes a
-    /// request in twenty fail.
+    /// Rolls out four configurations under load: a valid one, one with a syntax error, one that a host cannot apply,
+    /// and one that fails 5% of requests.
     @Test(.scenario(.rollout), .enabled(if: ScenarioName.rollout.isChosen), .timeLimit(.minutes(5)))
     func rollout() async throws {
         let scenario = Scenario.current
@@ -24,7 +24,7 @@ extension Scenarios {
         try await Self.rollOutHarmful(scenario)
     }
 
-    /// Rolls `site.yaml` out from host 2 with a change by `sed`; returns what the command said, and its status.
+    /// Rolls out `site.yaml` from host 2 after a `sed` edit, and returns the command's output and exit status.
     private static func rollOut(_ change: String, _ options: String = "") async throws -> String {
         try await ApusHost.second.shell(
             "cd /srv && sed '\(change)' /opt/scene/site.yaml >site.yaml && "
@@ -38,7 +38,7 @@ extension Scenarios {
         let result = try await scenario.under(rate: 200, title: "a good rollout, and two that are refused") { load in
             scenario.record.mark("good")
             let good = try await rollOut("s/73.21:/73.23:/", "--watch 15s")
-            scenario.expect(good.hasSuffix("status 0"), "a good one said \(good)")
+            scenario.expect(good.hasSuffix("status 0"), "a good rollout printed \(good)")
             done = Date()
 
             scenario.record.mark("refused")
@@ -52,11 +52,11 @@ extension Scenarios {
                 #"s|^    routes:|&\n      - {match: {path: /www}, files: /etc/apus/shared/www}|"#
             )
             let errors = lacking.split(separator: "\n").filter { $0.contains("error:") }
-            scenario.figure("of a folder that one host lacks: \(errors.joined())")
+            scenario.figure("of a directory that one host lacks: \(errors.joined())")
             let isNamed = errors.count == 1 && errors[0].hasPrefix("host3-1, host3-2: site.yaml:7:")
             scenario.expect(
                 isNamed && lacking.hasSuffix("no host applied it\nstatus 1"),
-                "a folder that one host lacks said \(lacking)"
+                "a directory that one host lacks said \(lacking)"
             )
             try await load.wait(forMore: 200)
         }
@@ -72,7 +72,7 @@ extension Scenarios {
             load in
             let begin = ContinuousClock.now
             let said = try await rollOut(#"s/73.21:/73.23:/; $s/73.22:/73.24:/"#)
-            scenario.expect("taking it back", took: begin.duration(to: .now), within: .seconds(120))
+            scenario.expect("the rollback", took: begin.duration(to: .now), within: .seconds(120))
             back = Date()
             scenario.record.mark("taken back")
             scenario.figure(
@@ -80,13 +80,13 @@ extension Scenarios {
             )
             scenario.expect(
                 said.contains("requests failed") && said.hasSuffix("status 1"),
-                "a harmful one said \(said)"
+                "a harmful rollout printed \(said)"
             )
             try await load.wait(forMore: 600)
         }
         let hosts = LoadResult(requests: result.failures).hosts
-        scenario.expect(hosts.count == 1, "clients of \(hosts.sorted()) met it")
+        scenario.expect(hosts.count == 1, "clients of \(hosts.sorted()) saw failures")
         scenario.expect(result.failures.allSatisfy { $0.backend == "b4" }, "other requests have failed, too")
-        scenario.expect(result.between(back).failures.isEmpty, "requests have failed after it was taken back")
+        scenario.expect(result.between(back).failures.isEmpty, "requests failed after the rollback")
     }
 }

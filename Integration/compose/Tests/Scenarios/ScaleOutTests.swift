@@ -3,7 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// From one host to three, from one instance to three, and back, under load: no request fails.
+    /// Scaling between one and three hosts, and one and three instances, fails no request.
     @Test(.scenario(.scaleOut), .enabled(if: ScenarioName.scaleOut.isChosen), .timeLimit(.minutes(3)))
     func scaleOut() async throws {
         let scenario = Scenario.current
@@ -22,12 +22,12 @@ extension Scenarios {
         scenario.expect(result.hosts.count == 3, "only \(result.hosts.sorted()) served")
     }
 
-    /// Starts the containers of the other two hosts and waits until the front uses them.
+    /// Starts the containers of the other two hosts and waits until the L4 load balancer uses them.
     private static func addHosts(_ scenario: Scenario) async throws {
         let started = ContinuousClock.now
         scenario.record.mark("two hosts start")
         try await Docker.start([ApusHost.second.container, ApusHost.third.container])
-        try await eventually("the front uses three hosts", within: .seconds(40)) { try await Front.up().count == 3 }
+        try await eventually("HAProxy uses three hosts", within: .seconds(40)) { try await Front.up().count == 3 }
         scenario.record.mark("in use")
         scenario.expect("two hosts, from off to in use,", took: ContinuousClock.now - started, within: .seconds(40))
     }
@@ -49,7 +49,7 @@ extension Scenarios {
     /// Stops hosts as an operator would: systemd ends the instances, which drain, and then the container.
     static func endInOrder(_ hosts: [ApusHost]) async throws {
         try await Docker.stop(hosts.map(\.container))
-        try await eventually("the front knows", within: .seconds(10)) {
+        try await eventually("HAProxy marks the hosts down", within: .seconds(10)) {
             try await Front.up().isDisjoint(with: hosts.map(\.container))
         }
     }

@@ -3,8 +3,7 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// docker-compose starts more containers of a service, replaces each, and ends all but one: hosts follow the service's name,
-    /// and no request fails.
+    /// Hosts follow a Compose service's DNS name as it is scaled up, replaced and scaled down, and no request fails.
     @Test(.scenario(.scaledService), .enabled(if: ScenarioName.scaledService.isChosen), .timeLimit(.minutes(4)))
     func scaledService() async throws {
         let result = try await Self.scaleService(behind: Front.address) {
@@ -13,7 +12,7 @@ extension Scenarios {
         Scenario.current.expect(result.hosts.count == ApusHost.all.count, "only \(result.hosts.sorted()) served")
     }
 
-    /// The same at a node that knows the service by the labels of its containers alone.
+    /// A node follows a scaled service through container labels alone.
     @Test(.scenario(.labels), .enabled(if: ScenarioName.labels.isChosen), .timeLimit(.minutes(4)))
     func labels() async throws {
         _ = try await Self.scaleService(behind: LabelNode.address) { [try await LabelNode.pools()] }
@@ -28,7 +27,7 @@ extension Scenarios {
         try await Docker.scale("app", to: 1)
         try await Self.awaitContainers(1, in: pools)
         var spans: [(count: Int, begin: Date, end: Date)] = []
-        // One answer in four takes two seconds: containers that end have some under way.
+        // One request in four takes two seconds, so stopping containers have requests in flight.
         let paths = "paths=/app/page,/app/page,/app/page,/app/slow"
         let title = "a service has 1 to 4 containers"
         let result = try await scenario.under(rate: 100, paths, title: title, to: address + ":80") { load in
@@ -55,12 +54,12 @@ extension Scenarios {
 
     /// A change that an operator makes to the service.
     private enum Change {
-        /// It gets another number of containers.
+        /// The service is scaled to this number of containers.
         case scaled(Int)
         /// Each of its containers is replaced by another one.
         case replaced(Int)
 
-        /// How many containers it has in the end.
+        /// The final number of containers.
         var count: Int {
             switch self {
             case .scaled(let count), .replaced(let count): count
@@ -88,14 +87,14 @@ extension Scenarios {
         scenario.record.mark("on all nodes")
     }
 
-    /// Waits until all nodes use so many containers of the service, and no other.
+    /// Waits until all nodes use exactly `count` containers of the service.
     @discardableResult
     private static func awaitContainers(_ count: Int, in pools: @escaping ServicePools) async throws -> Duration {
         // Names are looked up every 10 s at least, and the first checks take a moment.
         try await eventually("all nodes use \(count) containers", within: .seconds(20), every: .milliseconds(100)) {
             let states = try await pools().map { $0.flatMap(\.backends).map(\.state) }
             let isSo = states.allSatisfy { $0 == Array(repeating: "up", count: count) }
-            guard isSo else { throw SceneError("they have \(states)") }
+            guard isSo else { throw SceneError("nodes have \(states)") }
             return true
         }
     }

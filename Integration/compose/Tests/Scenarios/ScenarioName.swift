@@ -30,7 +30,7 @@ enum ScenarioName: String, CaseIterable {
     case bans = "bans"
     case rollout = "rollout"
 
-    /// Whether this run includes it: those that the environment names, or all.
+    /// Whether `APUS_COMPOSE_SCENARIOS` selects this scenario; all run by default.
     var isChosen: Bool {
         let chosen = ProcessInfo.processInfo.environment["APUS_COMPOSE_SCENARIOS"] ?? ""
         return chosen.isEmpty || chosen.split(separator: " ").contains(Substring(rawValue))

@@ -2,7 +2,7 @@ import Foundation
 import Scene
 import Testing
 
-/// Restores the scene before a scenario, and writes its record after it.
+/// Restores the test environment before a scenario, and writes its record after it.
 struct ScenarioTrait: TestTrait, TestScoping {
     var name: ScenarioName
 
@@ -40,9 +40,7 @@ struct Scenario {
     /// Records a measured value with its name and unit.
     func figure(_ text: String) { record.figure(text) }
 
-    /// Checks a condition.
-    ///
-    /// When it does not hold, the scenario fails and goes on.
+    /// Records a failure if the condition is false, and continues.
     func expect(_ holds: Bool, _ what: String, sourceLocation: SourceLocation = #_sourceLocation) {
         if !holds { fail(what, sourceLocation: sourceLocation) }
     }
@@ -86,12 +84,12 @@ struct Scenario {
         return result
     }
 
-    /// A time in words.
+    /// Formats a duration.
     static func text(_ time: Duration) -> String {
         time < .seconds(10) ? "\(Int(time.inMilliseconds)) ms" : String(format: "%.1f s", time.inSeconds)
     }
 }
 
-/// All scenarios, one after another: they share the scene.
+/// All scenarios, one after another: they share the test environment.
 @Suite(.serialized)
 struct Scenarios {}

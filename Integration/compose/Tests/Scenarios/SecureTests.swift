@@ -3,7 +3,8 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// Nodes behind the front have certificates for two names and speak HTTP/2; a restart leaves no request unanswered.
+    /// Nodes behind the L4 load balancer have certificates for two names and speak HTTP/2; a restart leaves no request
+    /// unanswered.
     @Test(.scenario(.secure), .enabled(if: ScenarioName.secure.isChosen), .timeLimit(.minutes(3)))
     func secure() async throws {
         let scenario = Scenario.current
@@ -38,9 +39,9 @@ extension Scenarios {
     /// The load of h2load: 9 seconds of requests that take two seconds each.
     private enum Streams {
         static let connections = 24
-        /// On each connection.
+        /// The number of requests per connection.
         static let requests = 45
-        /// The most connections that one host may get from the front: one more than a third.
+        /// The most connections that one host may get from the L4 load balancer: one more than a third.
         static let connectionsOfHost = 9
     }
 
@@ -74,7 +75,7 @@ extension Scenarios {
         }
         let (unsent, lost) = (counts[0] - counts[1], counts[1] - counts[3])
         let most = Streams.connectionsOfHost
-        scenario.expect(unsent > 0, "no connection of h2load was told to go elsewhere")
+        scenario.expect(unsent > 0, "no connection of h2load received GOAWAY")
         scenario.expect(unsent <= most * Streams.requests, "\(unsent) requests were not sent: more than one host's")
         scenario.expect(lost <= most, "\(lost) requests of HTTP/2 were sent and not answered")
     }

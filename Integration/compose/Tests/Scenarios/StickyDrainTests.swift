@@ -3,17 +3,16 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// A client with a sticky cookie through a drain of its backend: it stays there on all hosts until the deadline while new
-    /// clients go elsewhere, then it moves, once and without a failure.
+    /// A sticky session stays on its draining backend until the deadline, then moves once without a failure.
     @Test(.scenario(.stickyDrain), .enabled(if: ScenarioName.stickyDrain.isChosen), .timeLimit(.minutes(2)))
     func stickyDrain() async throws {
         let scenario = Scenario.current
         let session = try await Self.session(at: "b1")
-        // Each request is a connection of its own, which the front gives to the next host.
+        // Each request is a connection of its own, which the L4 load balancer gives to the next host.
         for _ in 0..<9 {
             let answer = try await Self.ask(cookie: session)
             scenario.expect(answer.backend == "b1", "the session went to \(answer.backend) before the drain")
-            scenario.expect(answer.cookie == nil, "a cookie that is good was set anew")
+            scenario.expect(answer.cookie == nil, "a valid cookie was reissued")
         }
 
         let drained = Date()
@@ -50,7 +49,7 @@ extension Scenarios {
         let moves = try await together(Instance.all) {
             try await $0.counter("apus_sticky_requests_total", with: #"result="drained""#)
         }
-        scenario.expect(moves.reduce(0, +) >= 1, "no node tells of a session that moved")
+        scenario.expect(moves.reduce(0, +) >= 1, "no node counted a moved session")
 
         _ = try await ApusHost.third.apus("undrain", "sticky/b1")
         try await eventually("the first cookie leads to b1 again", within: .seconds(5), every: .milliseconds(100)) {
@@ -58,9 +57,9 @@ extension Scenarios {
         }
     }
 
-    /// An answer of the pool `sticky`.
+    /// A response of the pool `sticky`.
     private struct StickyAnswer {
-        /// The backend that answered.
+        /// The backend that responded.
         var backend: String
         /// The cookie that it set, as a client sends it.
         var cookie: String?
@@ -74,7 +73,7 @@ extension Scenarios {
         throw SceneError("60 new clients, and none was sent to \(backend)")
     }
 
-    /// Sends a request through the front, over a connection of its own.
+    /// Sends a request through the L4 load balancer, over a connection of its own.
     private static func ask(cookie: String?) async throws -> StickyAnswer {
         let options = cookie.map { ["--header", "Cookie: \($0)"] } ?? []
         let text = try await Docker.run(

@@ -14,12 +14,12 @@ extension Scenarios {
         let gain = String(format: "%.0f %%", (1 - (with.unevenness - 1) / (without.unevenness - 1)) * 100)
         scenario.figure("the cluster takes \(gain) of the unevenness away")
         // The measured ratios are 0.68 to 0.82, and two measurements of the same differ by a few per cent.
-        scenario.expect(with.unevenness < 0.92 * without.unevenness, "the cluster's load is no more even")
+        scenario.expect(with.unevenness < 0.92 * without.unevenness, "clustering did not even out the load")
         scenario.expect(with.late < without.late, "the cluster's p99 is no lower")
     }
 
     private struct Measured {
-        /// The mean over time of the most requests in flight at one worker, over the mean of all.
+        /// The ratio of the busiest worker's in-flight count to the mean, averaged over time.
         var unevenness: Double
         /// The 99th percentile in milliseconds.
         var late: Double
@@ -69,7 +69,7 @@ extension Scenarios {
                 """
             )
         }
-        try await eventually("all nodes are ready and the front uses them", within: .seconds(30)) {
+        try await eventually("all nodes are ready and HAProxy uses them", within: .seconds(30)) {
             let ready = try await together(Instance.all) { await $0.isReady() }
             return try await Front.up().count == 3 && ready.allSatisfy { $0 }
         }

@@ -3,11 +3,11 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// A new package on all hosts, one after another, under load: no request fails, and the front knows before each stop.
+    /// A rolling package upgrade fails no request, and HAProxy marks a host down before it stops.
     @Test(.scenario(.upgrade), .enabled(if: ScenarioName.upgrade.isChosen), .timeLimit(.minutes(4)))
     func upgrade() async throws {
         let scenario = Scenario.current
-        // The third host has a single instance, so the front must use the other hosts while that restarts.
+        // The third host has a single instance, so the L4 load balancer must use the other hosts while that restarts.
         try await ApusHost.third.shell("systemctl stop apus@2")
         let before = try await Self.processes()
         let version = "1:\(Int(Date().timeIntervalSince1970))"
@@ -40,7 +40,7 @@ extension Scenarios {
         }
     }
 
-    /// The nodes that run now, by name, with their processes.
+    /// Returns the PIDs of the running nodes by name.
     private static func processes() async throws -> [String: Int] {
         var found: [String: Int] = [:]
         for node in Instance.all {
@@ -50,7 +50,7 @@ extension Scenarios {
         return found
     }
 
-    /// Makes the installed package anew under a higher version, at /srv/new.deb of the host.
+    /// Rebuilds the installed package with a higher version, as /srv/new.deb on the host.
     private static func makePackage(_ host: ApusHost, version: String) async throws {
         try await host.shell(
             """
@@ -62,20 +62,21 @@ extension Scenarios {
         )
     }
 
-    /// Checks that the front stopped using the host because the host was not ready, and before the node's process ended.
+    /// Checks that the L4 load balancer stopped using the host because the host was not ready, and before the node's
+    /// process ended.
     private static func expectNoticed(_ host: ApusHost, since: Date, _ scenario: Scenario) async throws {
         let stopped = try await host.shell(
             "journalctl --unit apus@1 --since @\(Int(since.timeIntervalSince1970)) --output short-unix --no-pager "
                 + "| grep --max-count 1 'apus@1.service: Deactivated' | cut -d ' ' -f 1"
         )
-        guard let seconds = Double(stopped) else { throw SceneError("the journal names no end of apus@1: \(stopped)") }
+        guard let seconds = Double(stopped) else { throw SceneError("the journal shows no stop of apus@1: \(stopped)") }
         guard let down = try await Front.downs(of: host, since: since).first else {
-            scenario.fail("the front never took \(host.container) out")
+            scenario.fail("HAProxy never took \(host.container) out")
             return
         }
         let ahead = seconds - down.at.timeIntervalSince1970
-        scenario.figure("the front knew \(Int(ahead * 1_000)) ms before the only instance of \(host.container) ended")
-        scenario.expect(ahead > 0, "the front took \(host.container) out too late")
-        scenario.expect(down.why.contains("503"), "the front took \(host.container) out because of: \(down.why)")
+        scenario.figure("HAProxy knew \(Int(ahead * 1_000)) ms before the only instance of \(host.container) ended")
+        scenario.expect(ahead > 0, "HAProxy took \(host.container) out too late")
+        scenario.expect(down.why.contains("503"), "HAProxy took \(host.container) out because of: \(down.why)")
     }
 }

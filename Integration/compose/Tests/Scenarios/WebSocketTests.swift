@@ -3,8 +3,8 @@ import Scene
 import Testing
 
 extension Scenarios {
-    /// WebSockets count on all nodes for as long as they last, stay over a reload and a drain of their backend, and end with
-    /// their node at `drain.deadline`.
+    /// All nodes count open WebSockets, which survive a reload and a backend drain, and close at `drain.deadline` when
+    /// their node stops.
     @Test(.scenario(.webSockets), .enabled(if: ScenarioName.webSockets.isChosen), .timeLimit(.minutes(3)))
     func webSockets() async throws {
         let scenario = Scenario.current
@@ -40,12 +40,12 @@ extension Scenarios {
         scenario.expect(result.failures.count == ended, "\(result.failureText); \(ended) went through the stopped node")
     }
 
-    /// Waits until these nodes count this many requests of all nodes in flight in the pool `split`.
+    /// Waits until each node reports `count` requests in flight cluster-wide in the pool `split`.
     private static func awaitCount(_ count: Int, on nodes: [Instance]) async throws {
-        try await eventually("\(count) are in flight by the word of \(nodes.count) nodes", within: .seconds(5)) {
+        try await eventually("\(count) are in flight according to \(nodes.count) nodes", within: .seconds(5)) {
             let pools = try await together(nodes) { try await $0.pools().filter { $0.name == "split" } }
             let counts = pools.map { $0.flatMap(\.backends).map(\.inFlight.cluster).reduce(0, +) }
-            guard counts.allSatisfy({ $0 == count }) else { throw SceneError("they say \(counts)") }
+            guard counts.allSatisfy({ $0 == count }) else { throw SceneError("nodes report \(counts)") }
             return true
         }
     }
@@ -58,6 +58,6 @@ extension Scenarios {
         scenario.expect(load.failed == 0, "\(load.failed) ended before the deadline")
         let took = try await stopping
         scenario.expect("the end of \(node) with \(own) WebSockets", took: took, within: .seconds(15))
-        try await eventually("these have ended", within: .seconds(5)) { load.failed >= own }
+        try await eventually("the node's WebSockets are closed", within: .seconds(5)) { load.failed >= own }
     }
 }

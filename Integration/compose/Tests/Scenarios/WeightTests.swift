@@ -25,7 +25,7 @@ extension Scenarios {
             try await load.wait(forMore: 2_400)
         }
         let took = try await Decision.wayToAll("pool=split weight=4", since: began)
-        scenario.expect("the weight's way to all nodes", took: took, within: .milliseconds(500))
+        scenario.expect("weight propagation", took: took, within: .milliseconds(500))
         scenario.expect(result.failures.isEmpty, result.failureText)
         let thirds = ["b1": 1 / 3.0, "b2": 1 / 3.0, "b3": 1 / 3.0]
         let shifted = ["b1": 4 / 6.0, "b2": 1 / 6.0, "b3": 1 / 6.0]
