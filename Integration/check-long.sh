@@ -22,7 +22,7 @@ simulate_clusters() {
 }
 
 test_with_sanitizer() {
-    APUS_BUILD_DIRECTORY=$APUS_ROOT/.build-asan APUS_ONLY=Encoders,EventLoops,HTTPWire,Multiplexing,Proxy,Routing \
+    APUS_BUILD_DIRECTORY=$APUS_ROOT/.build-asan APUS_ONLY=Cryptography,Encoders,EventLoops,HTTPWire,Multiplexing,Proxy,Routing \
         ASAN_OPTIONS=detect_leaks=0 "$APUS_ROOT/Integration/test.sh" --sanitize=address
 }
 

@@ -13,13 +13,17 @@ final class GnuTLSCertificate {
     init?(der: [UInt8]) {
         var made: gnutls_x509_crt_t?
         guard gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS, let certificate = made else { return nil }
+        let result = GnuTLSBytes.withDatum(der) { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_DER) }
+        // After a failed import, the certificate's names point to freed memory.
+        guard result == GNUTLS_E_SUCCESS else {
+            gnutls_x509_crt_deinit(certificate)
+            return nil
+        }
         self.certificate = certificate
         self.der = der
-        let result = GnuTLSBytes.withDatum(der) { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_DER) }
         self.issuer = GnuTLSBytes.takeDatum { gnutls_x509_crt_get_raw_issuer_dn(certificate, $0) } ?? []
         self.serial = GnuTLSBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
         self.subject = GnuTLSBytes.takeDatum { gnutls_x509_crt_get_raw_dn(certificate, $0) } ?? []
-        guard result == GNUTLS_E_SUCCESS else { return nil }
     }
 
     deinit { gnutls_x509_crt_deinit(self.certificate) }
