@@ -82,7 +82,7 @@ struct SocketUnits {
 
     private static func lines(of path: String) -> [Substring] {
         guard let bytes = try? HostEnvironment().bytes(of: path), bytes.count <= self.sizeMax else { return [] }
-        return String(decoding: bytes, as: UTF8.self).split(separator: "\n")
+        return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
     }
 
     /// The value in a line such as `ListenStream=80`; nil for another line.

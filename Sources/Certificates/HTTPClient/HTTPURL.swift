@@ -34,7 +34,7 @@ package struct HTTPURL: Sendable, Hashable {
         } else if let colon = authority.firstIndex(of: ":") {
             (host, port) = (authority[..<colon], authority[colon...])
         }
-        guard !host.isEmpty, !host.contains("@"), port.isEmpty || port.hasPrefix(":"),
+        guard !host.isEmpty, !host.unicodeScalars.contains("@"), port.isEmpty || port.hasPrefix(":"),
             let number = port.count > 1 ? Int(port.dropFirst()) : standard, (1...65_535).contains(number)
         else { return nil }
         self.origin = Origin(isSecure: isSecure, host: host.lowercased(), port: number)

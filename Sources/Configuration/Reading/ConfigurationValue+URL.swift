@@ -27,7 +27,7 @@ extension ConfigurationValue {
         let scheme = ["http://", "https://"].first { text.lowercased().hasPrefix($0) }
         let rest = text.dropFirst(scheme?.count ?? 0)
         let authority = rest.prefix { $0 != "/" && $0 != "?" }
-        guard !authority.contains("@") else {
+        guard !authority.unicodeScalars.contains("@") else {
             self.fail("must be \(expected); put credentials in an 'authorization' entry of 'headers'")
             return nil
         }

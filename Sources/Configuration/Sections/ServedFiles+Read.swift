@@ -1,3 +1,5 @@
+import Base
+
 extension Route.Files {
     private static let nameLimit = 16
     private static let typeLimit = 256
@@ -52,7 +54,7 @@ extension Route.Files {
         let fixed = tryPath.split(separator: pathVariable, omittingEmptySubsequences: false)
         guard tryPath.hasPrefix("/") || tryPath.hasPrefix(pathVariable), fixed.count <= 2,
             NameSyntax.isPrintable(tryPath),
-            !fixed.contains(where: { $0.contains("${") || $0.split(separator: "/").contains("..") })
+            !fixed.contains(where: { $0.contains("${") || $0.components(separatedByASCII: "/").contains("..") })
         else {
             field.failExpecting(expected)
             return nil

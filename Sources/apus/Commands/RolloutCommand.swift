@@ -127,7 +127,7 @@ struct RolloutCommand: ParsableCommand {
             let text = String(decoding: shown.bytes, as: UTF8.self)
             Console.write(
                 Console.isTerminal
-                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map {
+                    ? text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).map {
                         TextSanitizer.sanitize(String($0))
                     }
                     .joined(separator: "\n") : text
