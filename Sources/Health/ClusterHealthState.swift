@@ -96,9 +96,6 @@ package struct ClusterHealthState: Sendable, Equatable {
         case end
     }
 
-    /// The maximum number of stored reports, several times the number of checkers.
-    package static let observersMax = 16
-
     /// The state that balancing uses.
     package internal(set) var state = CheckHistory.State.unchecked
     /// When a majority of the checkers first considered the backend up.

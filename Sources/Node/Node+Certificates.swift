@@ -82,30 +82,3 @@ extension CertificateReport {
         )
     }
 }
-
-/// The metrics of ACME-managed certificates.
-enum CertificateMetrics {
-    /// All families, in a fixed order.
-    static func families(_ statuses: [CertificateStatus]) -> [MetricFamily] {
-        guard !statuses.isEmpty else { return [] }
-        func family(_ name: String, _ help: String, _ value: (CertificateStatus) -> Int?) -> MetricFamily {
-            let samples = statuses.compactMap { status in
-                value(status).map { MetricSample([MetricSample.Label("name", status.name)], .integer($0)) }
-            }
-            return MetricFamily(name: name, help: help, kind: .gauge, samples: samples)
-        }
-        return [
-            family(
-                "apus_certificate_expiry_timestamp_seconds",
-                "Expiry time of an ACME certificate, in Unix seconds; 0 if there is none."
-            ) { $0.notAfter ?? 0 },
-            family(
-                "apus_certificate_next_order_timestamp_seconds",
-                "Time of the next ACME order for a name, in Unix seconds."
-            ) { $0.nextAt },
-            family("apus_certificate_order_failures", "Failed ACME orders for a name since its last issuance.") {
-                $0.failures
-            },
-        ]
-    }
-}
