@@ -35,7 +35,7 @@ struct IngressDefaults: Equatable, Sendable {
     private static let fileKeys = [
         "ssl-protocols": "tls.minimum_version of the listener", "ssl-ciphers": "tls.ciphers of the listener",
         "keep-alive": "timeouts.idle of the listener", "use-http2": "http2 of the listener",
-        "large-client-header-buffers": "limits.header_size of the listener", "log-format-upstream": "log.access_format",
+        "large-client-header-buffers": "limits.header_size of the listener", "log-format-upstream": "log.access.format",
         "disable-access-log": "log.access", "error-log-level": "log.level", "enable-opentelemetry": "traces",
     ]
 

@@ -119,7 +119,7 @@ private struct BlocklistJSONValue: Decodable {
     var addresses: [String] = []
 
     private enum CodingKeys: String, CodingKey {
-        case cidr, value, type, simulated, overrides = "decisions", new, message
+        case cidr, value, type, simulated, decisions, new, message
     }
 
     init() {}
@@ -134,7 +134,7 @@ private struct BlocklistJSONValue: Decodable {
             guard object.allKeys.contains(where: { $0 != .message }) else {
                 throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "not a blocklist entry"))
             }
-            for key in [CodingKeys.overrides, .new] {
+            for key in [CodingKeys.decisions, .new] {
                 self.addresses += try object.decodeIfPresent(BlocklistJSONValue.self, forKey: key)?.addresses ?? []
             }
             // Skip CrowdSec's captcha and simulated decisions.

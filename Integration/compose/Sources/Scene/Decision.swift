@@ -12,7 +12,7 @@ package enum Decision {
     package static func wayToAll(_ words: String, since: Date) async throws -> Duration {
         let line =
             "journalctl --since @\(Int(since.timeIntervalSince1970)) --output short-unix --no-pager "
-            + "| grep 'operator.*\(words)' | cut -d ' ' -f 1"
+            + "| grep 'backend override applied.*\(words)' | cut -d ' ' -f 1"
         let journals = try await together(ApusHost.all) { try await $0.shell(line) }
         let times = journals.flatMap { $0.split(separator: "\n").compactMap { Double($0) } }
         guard times.count == Instance.all.count, let first = times.min(), let last = times.max() else {
